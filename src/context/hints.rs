@@ -286,6 +286,9 @@ by_value!(DrillError);
 impl From<&RescueError> for Failure {
     fn from(error: &RescueError) -> Self {
         match error {
+            RescueError::Plan(error @ PlanError::Changed { .. }) => {
+                Failure::from_error(error.kind(), error).hint("run this command again")
+            }
             RescueError::Plan(error) => error.into(),
             RescueError::MissingPrograms { programs } => {
                 let command = install_command(programs).unwrap_or_else(|| "install them".into());

@@ -163,7 +163,7 @@ fn rescue(
     let _lock = session::lock(&state_dir)?;
     let repository =
         opening::with_role(context, None, Role::Restorer, "restoring files")?.with_snapshot_cache();
-    let unfinished = session::find_unfinished(request, &state_dir)?;
+    let (unfinished, discarded) = session::find_unfinished(request, &state_dir)?;
     let mut scope = scope::resolve_scope(request, unfinished.as_ref(), context, &repository)?;
     let is_named_host =
         |one: &Snapshot| request.names.iter().any(|name| *name == one.host || *name == host_of(one));
@@ -177,6 +177,7 @@ fn rescue(
         .any(|one| one.kind == "backup" && one.done.is_some());
     let is_new = unfinished.is_none();
     let mut rescue = unfinished.unwrap_or_else(|| session::begin(&scope));
+    later_snapshots::report_remnants(&discarded, &rescue, context);
     rescue.before = scope.before;
     rescue.replaces = request.replace;
     rescue.network = request.network.clone().or(rescue.network);

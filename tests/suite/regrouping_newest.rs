@@ -182,8 +182,8 @@ fn a_continued_rescue_whose_snapshots_were_forgotten_points_to_the_newer_ones() 
     ok(world, &format!("forget {} {}", history.snapshots[0].0, history.snapshots[1].0));
     let run = world.run(&["rescue", "--target", "out"]);
     assert!(run.status == Some(1) && run.stderr.contains("--restart"), "{run:?}");
-    fs::remove_dir_all(world.path("out")).unwrap();
-    ok(world, "rescue --target out --restart");
+    let run = world.run(&["rescue", "--target", "out", "--restart"]);
+    assert!(run.status == Some(3) && run.stderr.contains("are still there"), "{run:?}");
     assert!(
         tree(&world.path("out").join(world.path("one").strip_prefix("/").unwrap())) == history.snapshots[1].2
     );

@@ -1,11 +1,15 @@
 //! A continued rescue ignores the snapshots that were made after it began. If its own were forgotten meanwhile, those are
 //! all that is left, and it must not claim that there is no backup.
 
+use std::fs;
+
+use context::Context;
 use context::exit::Failure;
 use context::missing_jobs::{MissingJob, missing_job_result};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::snapshot::choose::SnapshotList;
+use engine::repo::snapshot::choose::{SkipWarning, SnapshotList};
+use engine::text::escape;
 use recovery::rescue::components::is_selected;
 use recovery::rescue::record::FindingCause;
 use recovery::rescue::state::RescueState;
@@ -35,4 +39,23 @@ pub(super) fn explain(
         }
     }
     Ok(())
+}
+
+/// Reports that `rescue` writes other snapshots over what one of the `discarded` rescues has restored. It deletes nothing.
+pub(super) fn report_remnants(discarded: &[RescueState], rescue: &RescueState, context: &Context) {
+    let is_other = |one: &RescueState| {
+        one.target == rescue.target
+            && one.until != rescue.until
+            && one.disks.is_empty()
+            && !one.plans.is_empty()
+    };
+    if discarded.iter().any(is_other)
+        && fs::read_dir(&rescue.target).is_ok_and(|mut all| all.next().is_some())
+    {
+        let text = format!(
+            "warning: the interrupted rescue had begun to restore other snapshots to {}: files found only in those are still there",
+            escape::path(&rescue.target)
+        );
+        context.report_skipped(&SkipWarning { text, kind: ErrorKind::Partial });
+    }
 }

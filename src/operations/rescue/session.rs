@@ -38,11 +38,12 @@ pub(crate) fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
     })
 }
 
-/// The unfinished rescue that `request` continues. With `--restart` there is none, and such rescues are discarded.
+/// The unfinished rescue that `request` continues. With `--restart` there is none, and such rescues are discarded; they
+/// come second.
 pub(crate) fn find_unfinished(
     request: &RescueRequest,
     state_dir: &Path,
-) -> Result<Option<RescueState>, Failure> {
+) -> Result<(Option<RescueState>, Vec<RescueState>), Failure> {
     let is_selected = |names: &[String], target: &PathBuf| {
         (request.names.is_empty() || request.names == names)
             && request.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
@@ -56,12 +57,13 @@ pub(crate) fn find_unfinished(
         idle.remove(state_dir)?;
     }
     if request.restart && !request.dry_run {
-        rescues.drain(..).try_for_each(|rescue| {
-            end_session(&rescue, state_dir)?;
-            Ok::<_, Failure>(rescue.remove(state_dir)?)
-        })?;
+        for rescue in &rescues {
+            end_session(rescue, state_dir)?;
+            rescue.remove(state_dir)?;
+        }
+        return Ok((None, rescues));
     }
-    Ok(rescues.pop().filter(|_| !request.restart))
+    Ok((rescues.pop().filter(|_| !request.restart), Vec::new()))
 }
 
 pub(crate) fn begin(scope: &RescueScope) -> RescueState {
