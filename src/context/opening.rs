@@ -393,6 +393,7 @@ fn open_choice_for(
     } else {
         open_with(client, config, &Credentials::load(choice)?, role, pinned, paths)?
     };
+    sole_copies::discover(context, choice, &repository);
     warn_of_rollback(context, &repository);
     Ok(repository)
 }

@@ -18,12 +18,12 @@ use engine::repo::hosts::info;
 use engine::repo::hosts::moves::{self, HostMove};
 use engine::repo::layout::host_for_key;
 use engine::repo::open::Repository;
-use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::KIND_DATABASE;
 use engine::repo::snapshot::choose::SkipWarning;
 use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName, SnapshotSelector};
 use engine::repo::snapshot::choose::outline::HostSelection;
 use engine::repo::snapshot::choose::{self, ChosenSnapshot, SnapshotList};
+use engine::repo::snapshot::{Snapshot, id_belongs_to, parse_key};
 use engine::repo::status::freshness;
 use engine::repo::validity::epoch_store;
 use engine::repo::validity::visible::describe_revoked;
@@ -351,7 +351,7 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
     let is_judged = name.base == SnapshotSelector::Latest
         && context.global.as_of.is_none()
         && !context.has_lost_snapshots.get();
-    if let Some(reason) = is_judged.then(|| why_behind(repository, chosen)).flatten() {
+    if let Some(reason) = is_judged.then(|| why_behind(context, repository, chosen)).flatten() {
         let text = format!(
             "warning: {} is behind: {}; `latest` is {} of {}",
             crate::replicas::reachable_names(repository.client()),
@@ -361,12 +361,29 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
         );
         context.report_skipped(&SkipWarning { text, kind: ErrorKind::Degraded });
     }
+    let choice = context.repository(None).ok().filter(|choice| is_judged && choice.replicas.is_empty());
+    if let Some(name) = choice.as_ref().and_then(|choice| context.repository_with_replica(&choice.url)) {
+        context.output.warning(&format!(
+            "this store is one replica of {name}, and the others may have newer snapshots; --repo {name} reads them all"
+        ));
+    }
 }
 
-fn why_behind(repository: &Repository, chosen: &Snapshot) -> Option<String> {
+fn why_behind(context: &Context, repository: &Repository, chosen: &Snapshot) -> Option<String> {
     if let Some(absent) = freshness::absent_after(repository, chosen) {
         let (id, time) = (absent.id.short(), format::timestamp(absent.finished));
         return Some(format!("it lacks snapshot {id} of {time}, which this machine has made"));
+    }
+    let mirrors =
+        context.repository(None).map(|choice| crate::sole_copies::outdated_mirrors(context, &choice));
+    for mirror in mirrors.unwrap_or_default() {
+        let mut ids = mirror.snapshots.iter().filter_map(|key| Some(parse_key(key)?.1));
+        if let Some(id) = ids.find(|id| id_belongs_to(&chosen.host, id)) {
+            let (id, name) = (id.short(), &mirror.name);
+            return Some(format!(
+                "snapshot {id} lies only on {name}, and `lifeboat replica sync` copies it from there"
+            ));
+        }
     }
     if freshness::has_head(repository, &chosen.host) {
         return None;

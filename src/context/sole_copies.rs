@@ -4,9 +4,10 @@
 //! would make them void.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use engine::base::error_kind::ErrorKind;
-use engine::maintain::replicas::catch_up;
+use engine::maintain::replicas::{catch_up, outdated};
 use engine::repo::config::Config;
 use engine::repo::open::Repository;
 use engine::repo::open::stores::{ExpectedContents, connect};
@@ -26,6 +27,21 @@ pub fn record(context: &Context, choice: &RepositoryChoice, snapshot: &ObjectKey
         rotation::update(context, &status.location, |all| {
             all.sole_copies.insert(snapshot.as_str().to_owned(), all.disks.last().map(|disk| disk.id));
         });
+    }
+}
+
+/// Records the snapshots that another machine has left on an outdated mirror, and keeps that out of this run.
+pub(crate) fn discover(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
+    // A mirror that cannot be read is reported as such.
+    for (mirror, mut keys) in outdated::find(repository).unwrap_or_default() {
+        let statuses = rotation::rotations(context, choice);
+        let status = statuses.iter().find(|at| at.replica.as_ref() == Some(&mirror.spec.name));
+        keys.retain(|key| status.is_none_or(|at| !at.rotation.copied_back.contains(key.as_str())));
+        if !keys.is_empty() {
+            rotation::record_replicas(context, (repository.client(), repository.config()), |_| false);
+            keys.iter().for_each(|key| record(context, choice, key, slice::from_ref(&mirror.spec.name)));
+            outdated::keep_apart(mirror);
+        }
     }
 }
 
@@ -91,7 +107,8 @@ impl OutdatedMirror {
     /// Lets it rejoin the other replicas.
     pub fn release(&self, context: &Context) {
         rotation::update(context, &self.location, |all| {
-            all.sole_copies.retain(|key, _| !self.snapshots.contains(key))
+            all.sole_copies.retain(|key, _| !self.snapshots.contains(key));
+            all.copied_back.extend(self.snapshots.iter().cloned());
         });
     }
 }
@@ -111,9 +128,12 @@ pub fn outdated_mirrors(context: &Context, choice: &RepositoryChoice) -> Vec<Out
         if spec.role != ReplicaRole::Mirror || status.rotation.sole_copies.is_empty() {
             return None;
         }
-        // The keys with a hyphen are the lists of a record.
-        let newest_epoch =
-            |url: &str| Some(list(url, ObjectKind::Epoch)?.into_iter().rfind(|key| !key.contains('-')));
+        let newest_epoch = |url: &str| {
+            Some(
+                outdated::newest_epoch(list(url, ObjectKind::Epoch)?.iter().map(String::as_str))
+                    .map(str::to_owned),
+            )
+        };
         let required = choice.replicas.iter().filter(|one| one.role == ReplicaRole::Required);
         let current = required.filter_map(|one| newest_epoch(&one.url)).max()?;
         let mut snapshots =

@@ -327,6 +327,35 @@ fn the_snapshots_of_an_outage_survive_although_their_mirror_has_missed_a_prune()
     }
 }
 
+#[test]
+fn a_machine_without_state_saves_the_snapshot_of_an_outage_from_a_mirror_that_has_missed_a_prune() {
+    for first in ["replica sync", "prune", "backup files", "check", "cat latest:@/data/file.txt"] {
+        let site = with_stranded_mirror();
+        site.write("data/file.txt", "outage");
+        site.ends(1, "backup files");
+        site.rename("away", "repo");
+        for lost in [".local/state", ".cache"] {
+            fs::remove_dir_all(site.0.path(lost)).unwrap();
+        }
+        site.write("data/file.txt", "later");
+        let said = site.ends(if first == "prune" { 14 } else { 6 }, first).stderr;
+        assert!(said.contains("replica sync") || said.contains("was copied"), "{said}");
+        // The mirror also has what the missed prune has deleted, which only the next one tells from lost data.
+        site.ends(6, "replica sync");
+        site.ends(0, "prune");
+        site.ends(0, "replica sync");
+        site.ends(0, "check --read-data");
+        assert!(
+            site.ends(0, "cat --repo repo -i .config/lifeboat/lifeboat.key latest:@/data/kept.txt")
+                .stderr
+                .contains("one replica of main")
+        );
+        site.rename("mirror", "gone");
+        let name = if first == "backup files" { "latest~1" } else { "latest" };
+        assert_eq!(site.ends(0, &format!("cat {name}:@/data/file.txt")).stdout, "outage", "{first}");
+    }
+}
+
 /// A site whose mirror has missed a prune that rewrote packs, and is back just as the first store fails.
 fn with_stranded_mirror() -> Site {
     let site = Site::set_up("--mirror mirror");
@@ -570,6 +599,26 @@ fn a_mirror_that_is_behind_is_the_source_of_a_move_only_on_request() {
     assert!(!site.change(3, "--move-to new --accept-loss").contains("may go"));
     site.ends(0, "restore latest:@/data --in-place");
     site.ends(0, "check");
+}
+
+#[test]
+fn a_mirror_that_has_missed_a_backup_before_an_outage_is_moved_once_the_loss_is_accepted() {
+    let site = Site::set_up("--mirror mirror");
+    site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
+    site.rename("mirror", "drawer");
+    site.ends(6, "backup files");
+    site.rename("drawer", "mirror");
+    site.rename("repo", "dead");
+    site.write("data/file.txt", "outage");
+    site.ends(1, "backup files");
+    assert!(site.change(1, "--move-to new").contains("--accept-loss"));
+    let said = site.change(3, "--move-to new --accept-loss");
+    let accept = said.split('`').find_map(|part| part.strip_prefix("lifeboat check --accept ")).unwrap();
+    site.ends(4, "check");
+    site.ends(0, &format!("check --accept {accept}"));
+    site.ends(0, "backup files");
+    site.ends(0, "check --read-data");
+    assert_eq!(site.ends(0, "cat latest:@/data/file.txt").stdout, "outage");
 }
 
 #[test]

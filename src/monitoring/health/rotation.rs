@@ -58,6 +58,9 @@ pub struct DiskRotation {
     pub has_turned: bool,
     /// For a replica: the keys of its snapshots that have missed the write quorum, each with its disk.
     pub sole_copies: BTreeMap<String, Option<DiskId>>,
+    /// Those of them that have been copied to the other replicas, under new ids.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub copied_back: BTreeSet<String>,
 }
 
 impl DiskRotation {

@@ -12,8 +12,8 @@ use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::monitor::MonitorEvent;
 use engine::base::role::Role;
 use engine::maintain::needs;
-use engine::maintain::replicas::catch_up;
 use engine::maintain::replicas::heal::{HealReport, heal};
+use engine::maintain::replicas::{catch_up, outdated};
 use engine::repo::config::detect::{StoreContents, detect_contents};
 use engine::repo::keys::slots::removal;
 use engine::repo::objects::spare;
@@ -81,7 +81,15 @@ pub(super) fn run_with(
         ensure_mounted(context, &spec.url)?;
     }
     outage::copy_back(context, choice);
-    let client = opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names))?;
+    let open = || opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names));
+    let mut client = open()?;
+    if outdated::suspects(&client).is_some() {
+        // With a key, this finds the snapshots of another machine's outage, which the sync would make void.
+        drop(client);
+        opening::open_choice(context, choice, Role::Writer)?;
+        outage::copy_back(context, choice);
+        client = open()?;
+    }
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
     for slot in removal::delete_all_leftovers(&client)? {
         context.output.note(&format!(

@@ -5,3 +5,4 @@
 
 pub mod catch_up;
 pub mod heal;
+pub mod outdated;
