@@ -20,6 +20,7 @@ use crate::cold_storage::fake::Fake;
 use crate::fleet::scale::open;
 use crate::large_repository::{as_new_machine, ok, remotely, upload};
 use crate::trees::tree;
+use crate::world::this_machine;
 use crate::world::{World, noise, wait_for};
 
 const FILE_COUNT: u64 = 200;
@@ -182,7 +183,7 @@ fn a_continued_rescue_whose_snapshots_were_forgotten_points_to_the_newer_ones() 
     ok(world, &format!("forget {} {}", history.snapshots[0].0, history.snapshots[1].0));
     let run = world.run(&["rescue", "--target", "out"]);
     assert!(run.status == Some(1) && run.stderr.contains("--restart"), "{run:?}");
-    let run = world.run(&["rescue", "--target", "out", "--restart"]);
+    let run = world.run(&["rescue", "--target", "out", "--restart", "--confirm", &this_machine()]);
     assert!(run.status == Some(3) && run.stderr.contains("are still there"), "{run:?}");
     assert!(
         tree(&world.path("out").join(world.path("one").strip_prefix("/").unwrap())) == history.snapshots[1].2
