@@ -161,13 +161,15 @@ fn a_snapshot_that_is_forgotten_or_pruned_during_its_restore_is_not_reported_as_
         ("rescue", "forget latest --prune", 3, "pruned during the restore"),
         ("rescue", "forget latest", 3, "forgotten meanwhile"),
     ] {
-        let world = History::of(&["one"]).world;
-        let (ended, said) = overtaken(&world, line, &[forget]);
-        assert!(
-            ended == Some(status) && said.contains(text) && !said.contains("damaged"),
-            "{line}: {ended:?} {said}"
-        );
-        assert!(!world.path("repo/evidence/checks/damage").exists());
+        let is_overtaken = |_| {
+            let world = History::of(&["one"]).world;
+            let (ended, said) = overtaken(&world, line, &[forget]);
+            println!("{line}: {ended:?} {said}");
+            assert!(!said.contains("damaged") && !world.path("repo/evidence/checks/damage").exists());
+            ended == Some(status) && said.contains(text)
+        };
+        // On a busy machine, the download may be over before the process is stopped.
+        assert!((0..5).any(is_overtaken), "{line}");
     }
 }
 

@@ -88,7 +88,9 @@ pub fn files_below(dir: &Path) -> Vec<PathBuf> {
     while let Some(dir) = open.pop() {
         for entry in fs::read_dir(&dir).into_iter().flatten() {
             let path = entry.unwrap().path();
-            if fs::symlink_metadata(&path).unwrap().is_dir() { open.push(path) } else { found.push(path) }
+            // A running restore renames its files.
+            let is_dir = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_dir());
+            if is_dir { open.push(path) } else { found.push(path) }
         }
     }
     found.sort();
