@@ -14,6 +14,7 @@ use engine::repo::open::stores::{ExpectedContents, connect};
 use engine::store::client::Client;
 use engine::store::key::ObjectKey;
 use engine::store::kind::ObjectKind;
+use engine::store::replicas::outdated::newest_epoch;
 use engine::store::replicas::spec::{ReplicaRole, ReplicaSpec};
 use monitoring::health::rotation::RotationStatus;
 
@@ -32,8 +33,7 @@ pub fn record(context: &Context, choice: &RepositoryChoice, snapshot: &ObjectKey
 
 /// Records the snapshots that another machine has left on an outdated mirror, and keeps that out of this run.
 pub(crate) fn discover(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
-    // A mirror that cannot be read is reported as such.
-    for (mirror, mut keys) in outdated::find(repository).unwrap_or_default() {
+    for (mirror, mut keys) in outdated::find(repository) {
         let statuses = rotation::rotations(context, choice);
         let status = statuses.iter().find(|at| at.replica.as_ref() == Some(&mirror.spec.name));
         keys.retain(|key| status.is_none_or(|at| !at.rotation.copied_back.contains(key.as_str())));
@@ -128,16 +128,14 @@ pub fn outdated_mirrors(context: &Context, choice: &RepositoryChoice) -> Vec<Out
         if spec.role != ReplicaRole::Mirror || status.rotation.sole_copies.is_empty() {
             return None;
         }
-        let newest_epoch = |url: &str| {
-            Some(
-                outdated::newest_epoch(list(url, ObjectKind::Epoch)?.iter().map(String::as_str))
-                    .map(str::to_owned),
-            )
+        let epoch_of = |url: &str| {
+            list(url, ObjectKind::Epoch)
+                .map(|keys| newest_epoch(keys.iter().map(String::as_str)).map(str::to_owned))
         };
         let required = choice.replicas.iter().filter(|one| one.role == ReplicaRole::Required);
-        let current = required.filter_map(|one| newest_epoch(&one.url)).max()?;
+        let current = required.filter_map(|one| epoch_of(&one.url)).max()?;
         let mut snapshots =
-            (newest_epoch(&spec.url)? < current).then(|| list(&spec.url, ObjectKind::Snapshot))??;
+            (epoch_of(&spec.url)? < current).then(|| list(&spec.url, ObjectKind::Snapshot))??;
         snapshots.retain(|key| status.rotation.sole_copies.contains_key(key));
         let (name, url, location) = (spec.name.clone(), spec.url.clone(), status.location);
         (!snapshots.is_empty()).then_some(OutdatedMirror { name, url, snapshots, location })

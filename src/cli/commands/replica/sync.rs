@@ -25,6 +25,7 @@ use engine::store::Store;
 use engine::store::client::Client;
 use engine::store::key::ObjectKey;
 use engine::store::replicas::compare::{CompareDepth, ReplicaDiff};
+use engine::store::replicas::spec::ReplicaSetOptions;
 use engine::store::replicas::status::ReplicaState;
 use engine::store::replicas::{DEEP_SYNC_HINT, SyncContext, SyncStats};
 use engine::text::{escape, format};
@@ -80,10 +81,12 @@ pub(super) fn run_with(
     for spec in choice.replicas.iter().filter(|spec| args.names.contains(&spec.name)) {
         ensure_mounted(context, &spec.url)?;
     }
+    let replica_options = ReplicaSetOptions { awaits_all: true, ..choice.replica_options };
+    let choice = &RepositoryChoice { replica_options, ..choice.clone() };
     outage::copy_back(context, choice);
     let open = || opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names));
     let mut client = open()?;
-    if outdated::suspects(&client).is_some() {
+    if !outdated::suspects(&client).is_empty() {
         // With a key, this finds the snapshots of another machine's outage, which the sync would make void.
         drop(client);
         opening::open_choice(context, choice, Role::Writer)?;

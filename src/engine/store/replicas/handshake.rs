@@ -39,7 +39,7 @@ impl ReplicaSet {
     /// not explicitly allowed to be. Returns the included replicas whose repository is unverified, and the id of the
     /// repository that most hold.
     pub(crate) async fn handshake(
-        &self,
+        self: &Arc<Self>,
         identity_object: &IdentityObject,
         allowed_empty: &[String],
     ) -> (Vec<Arc<Replica>>, Option<String>) {
@@ -58,7 +58,7 @@ impl ReplicaSet {
         gather(requests, if has_remote { RCLONE_GRACE } else { GRACE }, |at, answer| {
             let is_valid = answer.as_ref().is_ok_and(|body| (identity_object.parse_id)(body).is_some());
             responses[at] = Some(answer);
-            is_valid
+            is_valid && !self.options.awaits_all
         })
         .await;
         let repository_ids: Vec<Option<String>> = responses
@@ -98,6 +98,7 @@ impl ReplicaSet {
                         member.exclude("it has not responded yet".into());
                         member.is_awaited.store(true, Ordering::SeqCst);
                         tokio::spawn(readmit_on_response(
+                            Arc::clone(self),
                             Arc::clone(member),
                             store,
                             identity_object.clone(),
@@ -151,8 +152,9 @@ fn timeout_message(timeout: Duration) -> String {
     format!("it did not respond within {} s", timeout.as_secs())
 }
 
-/// Readmits a slow replica once it has shown that it holds the repository `expected_id`.
+/// Readmits a slow replica once it has shown that it holds the repository `expected_id`, and is no outdated mirror.
 async fn readmit_on_response(
+    set: Arc<ReplicaSet>,
     member: Arc<Replica>,
     store: Arc<dyn crate::store::Store>,
     identity_object: IdentityObject,
@@ -163,8 +165,15 @@ async fn readmit_on_response(
         tokio::time::timeout(timeout, store.get_bounded(&identity_object.key, identity_object.max_bytes))
             .await;
     match response {
-        Ok(Ok(body)) if (identity_object.parse_id)(&body) == Some(expected_id) => member.include(store),
-        Ok(Ok(_)) => member.exclude("it contains another repository".into()),
+        Ok(Ok(body)) if (identity_object.parse_id)(&body) != Some(expected_id) => {
+            member.exclude("it contains another repository".into());
+        }
+        Ok(Ok(_)) if member.is_required() => member.include(store),
+        Ok(Ok(_)) => match set.suspect_snapshots(&member, Arc::clone(&store)).await {
+            Ok(keys) if keys.is_empty() => member.include(store),
+            Ok(_) => member.exclude("it may have snapshots of an outage; run `lifeboat replica sync`".into()),
+            Err(error) => member.exclude(chain(&error)),
+        },
         Ok(Err(error)) => member.exclude(chain(&error)),
         Err(_) => member.exclude(timeout_message(timeout)),
     }

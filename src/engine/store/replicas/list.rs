@@ -1,6 +1,6 @@
 //! Lists the union of all replicas, so that a lagging mirror hides nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -59,17 +59,6 @@ impl ReplicaSet {
             .await;
         let listings: Vec<_> = responses.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
-    }
-
-    /// The keys that each replica holds, unless they are queued for deletion; `None` for one that does not respond.
-    pub(crate) async fn list_each(&self, prefix: &str) -> Vec<Option<BTreeSet<ObjectKey>>> {
-        let selected = Vec::from_iter(self.members.iter().map(|member| member.is_participating()));
-        let responses = self.list_selected(prefix, &selected, self.read_quorum()).await;
-        let keys_of = |(member, response): (&Arc<Replica>, Option<ListResult>)| {
-            let keys = response?.ok()?.into_iter().map(|meta| meta.key);
-            Some(keys.filter(|key| !member.queue.has_pending_delete(key)).collect())
-        };
-        self.members.iter().zip(responses).map(keys_of).collect()
     }
 
     /// The listings of the replicas that respond. If all fail, returns the first error.

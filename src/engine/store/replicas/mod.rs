@@ -43,6 +43,7 @@ mod fallback;
 mod gather;
 pub(crate) mod handshake;
 mod list;
+pub mod outdated;
 mod pieces;
 mod policy;
 mod queue;

@@ -204,7 +204,16 @@ impl Replica {
         bytes: Option<u64>,
         request: impl FnOnce(Arc<dyn Store>) -> F,
     ) -> Result<T, StoreError> {
-        let store = self.store().ok_or_else(|| self.excluded_error())?;
+        self.request_to(self.store().ok_or_else(|| self.excluded_error())?, timeout, bytes, request).await
+    }
+
+    async fn request_to<T, F: Future<Output = Result<T, StoreError>>>(
+        &self,
+        store: Arc<dyn Store>,
+        timeout: Duration,
+        bytes: Option<u64>,
+        request: impl FnOnce(Arc<dyn Store>) -> F,
+    ) -> Result<T, StoreError> {
         let location = store.location();
         let in_flight = InFlightGuard::new(self, bytes.unwrap_or(0));
         let started_at = Instant::now();
@@ -297,7 +306,13 @@ impl Replica {
     }
 
     pub async fn list(&self, prefix: &str) -> ListResult {
-        self.request(self.timeouts.list_timeout, None, |store| async move { store.list(prefix).await }).await
+        self.list_in(self.store().ok_or_else(|| self.excluded_error())?, prefix).await
+    }
+
+    /// Lists the replica's `store`, even while the replica is excluded.
+    pub(super) async fn list_in(&self, store: Arc<dyn Store>, prefix: &str) -> ListResult {
+        let request = |store: Arc<dyn Store>| async move { store.list(prefix).await };
+        self.request_to(store, self.timeouts.list_timeout, None, request).await
     }
 
     /// Records that a write to this replica continues in the background.

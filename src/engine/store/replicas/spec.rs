@@ -106,6 +106,8 @@ pub struct ReplicaSetOptions {
     pub write_quorum: Option<usize>,
     pub read_policy: ReadPolicy,
     pub timeouts: ReplicaTimeouts,
+    /// Wait for the first response of every replica, instead of beginning without the slow ones.
+    pub awaits_all: bool,
 }
 
 pub(crate) fn majority(count: usize) -> usize {

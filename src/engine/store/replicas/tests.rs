@@ -30,6 +30,7 @@ use crate::store::replicas::{OpenedReplica, ReplicatedStore, SpareRules, SyncCon
 use crate::store::{BlockingStore as _, Store};
 
 mod contests;
+mod outdated;
 mod reads;
 mod rescue;
 mod writes;

@@ -31,7 +31,12 @@ impl Buckets {
         };
         // No read is late enough to be sent to a second bucket.
         let timing = ReplicaTimeouts { read_timeout: Duration::from_secs(600), ..ReplicaTimeouts::default() };
-        let options = ReplicaSetOptions { read_policy, write_quorum: Some(weights.len()), timeouts: timing };
+        let options = ReplicaSetOptions {
+            read_policy,
+            write_quorum: Some(weights.len()),
+            timeouts: timing,
+            awaits_all: false,
+        };
         let set = ReplicatedStore::new(fakes.iter().enumerate().map(open).collect(), options, None).unwrap();
         let client = Client::new(Arc::new(set)).unwrap();
         let keys: Vec<ObjectKey> = (0..12).map(|n| key(&format!("packs/ff/{n}"))).collect();
