@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::notify::Hook;
 use crate::program::{Run, Sandbox, finish};
-use crate::skip::{are_there, has_root, tool};
+use crate::skip::{are_there, can_mount, has_root, tool};
 use crate::sources::among_mounts;
 use crate::world::{World, files_below, noise};
 
@@ -356,10 +356,59 @@ fn a_machine_without_state_saves_the_snapshot_of_an_outage_from_a_mirror_that_ha
     }
 }
 
-/// A site whose mirror has missed a prune that rewrote packs, and is back just as the first store fails.
-fn with_stranded_mirror() -> Site {
+#[test]
+#[ignore = "system"]
+fn a_machine_with_another_name_and_no_kit_rescues_the_snapshot_of_an_outage() {
+    if !can_mount() || !are_there(&["unshare", "hostname"]) {
+        return;
+    }
+    for is_outdated in [false, true] {
+        let site = if is_outdated { with_stranded_mirror() } else { with_mirror() };
+        if !is_outdated {
+            site.rename("repo", "away");
+        }
+        site.write("data/file.txt", "outage");
+        site.ends(1, "backup files");
+        site.rename("away", "repo");
+
+        let spare = Sandbox::new();
+        fs::copy(site.0.path(".config/lifeboat/lifeboat.key"), spare.path("key")).unwrap();
+        std::os::unix::fs::symlink(site.0.path(""), spare.path("mnt")).unwrap();
+        let ends = |status: i32, line: &str| {
+            let script = format!("hostname spare && cd mnt && {line}");
+            let mut shell = spare.command_of("unshare".as_ref(), &["--uts", "sh", "-c", &script]);
+            shell.env("LB", env!("CARGO_BIN_EXE_lifeboat")).env("LIFEBOAT_IDENTITY_FILE", spare.path("key"));
+            let run = finish(shell);
+            assert_eq!(run.status, Some(status), "{line}\n{}{}", run.stdout, run.stderr);
+            run
+        };
+        let report: serde_json::Value =
+            serde_json::from_str(&ends(0, "$LB bootstrap repo --json").stdout).unwrap();
+        let printed = report["next"][0].as_str().unwrap().split_once(' ').unwrap().1;
+        if is_outdated {
+            assert!(ends(6, &format!("$LB {printed} --dry-run")).stderr.contains("replica sync"));
+            ends(14, "$LB prune");
+            assert!(ends(6, "$LB replica sync").stderr.contains("was copied"));
+        }
+        ends(0, &format!("$LB {printed}"));
+        ends(0, &format!("$LB rescue {} --target recipe", report["host"].as_str().unwrap()));
+        for target in ["restored", "recipe"] {
+            assert_eq!(site.read(&format!("{target}/{}", site.0.path("data/file.txt").display())), "outage");
+        }
+    }
+}
+
+/// A site that backs up only files, and has published its configuration.
+fn with_mirror() -> Site {
     let site = Site::set_up("--mirror mirror");
     site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
+    site.ends(0, "config publish");
+    site
+}
+
+/// A site whose mirror has missed a prune that rewrote packs, and is back just as the first store fails.
+fn with_stranded_mirror() -> Site {
+    let site = with_mirror();
     site.ends(0, "prune");
     site.write("data/other.txt", "forgotten");
     site.write("data/kept.txt", "kept");

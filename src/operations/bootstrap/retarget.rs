@@ -18,7 +18,7 @@ pub(crate) fn point_at_repository(
     path: &Path,
     environment: &ProcessEnvironment,
 ) -> Option<String> {
-    let url = directory_of(url).map_or(url.to_owned(), |path| absolute(&path).to_string_lossy().into_owned());
+    let url = absolute_address(url);
     let file = file.map(absolute);
     let read = |text: &str| config::parse(text, path, environment).ok();
     let old_settings = read(text)?;
@@ -47,7 +47,11 @@ pub(crate) fn point_at_repository(
 
 /// The name of the repository that has a store at `url`.
 pub(super) fn name_of(url: &str, settings: &Settings) -> Option<String> {
-    repository_at(url, settings).and_then(|(name, is_match)| is_match.then_some(name))
+    repository_at(&absolute_address(url), settings).and_then(|(name, is_match)| is_match.then_some(name))
+}
+
+fn absolute_address(url: &str) -> String {
+    directory_of(url).map_or(url.to_owned(), |path| absolute(&path).to_string_lossy().into_owned())
 }
 
 /// The name of the repository at `url`, and whether the URL matched. Without a match, the default or only

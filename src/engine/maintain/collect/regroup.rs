@@ -80,8 +80,8 @@ pub(super) struct RegroupResult {
     pub may_have_stored: bool,
 }
 
-/// Regroups the packs where that saves space or speeds up restores, until `is_past_deadline`. Deleting does not depend on it, so a failure is only a
-/// warning.
+/// Regroups the packs where that saves space or speeds up restores, until `is_past_deadline`. Deleting does not depend on
+/// it, so a failure is only a warning.
 pub(super) fn regroup(
     context: CollectContext<'_>,
     (survey, marked, snapshots): (&IndexAndPacks, &MarkResult, &[Snapshot]),

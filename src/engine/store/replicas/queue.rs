@@ -197,6 +197,7 @@ fn parse(text: &[u8]) -> (BTreeMap<ObjectKey, QueueEntry>, usize) {
 mod tests {
     use super::*;
     use crate::store::contract::key;
+    use crate::store::kind::ObjectKind;
 
     #[test]
     fn entries_outlive_the_process_and_are_shared_between_processes() {
@@ -225,7 +226,7 @@ mod tests {
             queue.add(&key(name), MissedOperation::Delete).unwrap();
         }
         queue.add(&key("packs/00/d"), MissedOperation::Put).unwrap();
-        queue.drop_deletions(|key| key.as_str().starts_with("packs/")).unwrap();
+        queue.drop_deletions(|key| key.kind() == ObjectKind::Pack).unwrap();
         assert_eq!(Vec::from_iter(queue.entries().into_keys()), [key("packs/00/d"), key("sessions/c")]);
         assert_eq!(ReplicaQueue::open(dir.path(), "r").unwrap().entries(), queue.entries());
     }
