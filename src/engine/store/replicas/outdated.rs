@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::base::error_kind::chain;
+use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
@@ -15,6 +16,20 @@ use crate::store::replicas::{Replica, ReplicaSet};
 use crate::store::{ObjectMeta, Store};
 
 type Keys = BTreeSet<ObjectKey>;
+/// A mirror, and the keys of snapshots that only it has.
+pub type MirrorSnapshots<'a> = (&'a Replica, Keys);
+
+/// Each outdated mirror. Its snapshots include those that the missed prune has deleted; only a key tells the two apart. A
+/// mirror that cannot be searched is excluded from this run.
+pub fn suspects(client: &Client) -> Vec<MirrorSnapshots<'_>> {
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
+    let search = members.filter(|one| !one.is_required()).filter_map(|mirror| {
+        let store = mirror.store()?;
+        let keys = client.with_replicas_interruptible(|set| set.suspect_snapshots(mirror, store))?;
+        Some((&**mirror, mirror.exclude_on_error(keys)))
+    });
+    search.filter(|(_, keys)| !keys.is_empty()).collect()
+}
 
 /// The key of the newest epoch record among `keys`. Those with a hyphen are the lists of a record.
 pub fn newest_epoch<'a>(keys: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
@@ -22,15 +37,18 @@ pub fn newest_epoch<'a>(keys: impl IntoIterator<Item = &'a str>) -> Option<&'a s
 }
 
 impl Replica {
+    pub(crate) fn exclude_on_error<T: Default>(&self, result: Result<T, StoreError>) -> T {
+        result.inspect_err(|error| self.exclude(chain(error))).unwrap_or_default()
+    }
+
     fn keys_of(&self, listing: Vec<ObjectMeta>) -> Keys {
         listing.into_iter().map(|meta| meta.key).filter(|key| !self.queue.has_pending_delete(key)).collect()
     }
 }
 
 impl ReplicaSet {
-    /// The snapshots that only `mirror` has in its `store`, if it is outdated. They include those that the missed prune has
-    /// deleted; only a key tells the two apart.
-    pub(crate) async fn suspect_snapshots(
+    /// The snapshots that only `mirror` has in its `store`, if it is outdated.
+    pub(super) async fn suspect_snapshots(
         &self,
         mirror: &Replica,
         store: Arc<dyn Store>,

@@ -1,7 +1,7 @@
 //! An outdated mirror is found, or is not used, whichever replica is slow or fails.
 
 use super::*;
-use crate::maintain::replicas::outdated::suspects;
+use crate::store::replicas::outdated::suspects;
 
 const SNAPSHOT: &str = "snapshots/h/outage";
 
