@@ -30,6 +30,7 @@ use std::time::Duration;
 use clap::CommandFactory as _;
 use config::environment::ProcessEnvironment;
 use context::Context;
+use context::command_line::CommandLine;
 use context::deadline::ExitDeadline;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::rotation;
@@ -60,6 +61,7 @@ fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
     let _ = signal::exit_on_termination(ErrorKind::Interrupted.exit_status());
     let wants_json = raw_args.iter().take_while(|word| *word != "--").any(|word| word == "--json");
     let is_fetch = fetch::is_invoked(&raw_args);
+    let command_line = CommandLine::new(raw_args.iter().skip(1));
     let cli = match args::parse(raw_args, &environment.home()) {
         Ok(cli) => cli,
         Err(error) if is_fetch && error.use_stderr() => {
@@ -68,7 +70,8 @@ fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
         Err(error) => return report_parse_error(&error, wants_json),
     };
     let output = terminal::output(&cli.global, &environment);
-    let context = Context::new(cli.global, environment, output, &SystemClock);
+    let mut context = Context::new(cli.global, environment, output, &SystemClock);
+    context.command_line = command_line;
     for warning in cli.doubts.into_iter().chain(preprocess::lint_variables(&context.environment)) {
         context.output.warning(&warning);
     }

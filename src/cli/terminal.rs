@@ -47,6 +47,10 @@ impl Console for Terminal {
         terminal::is_interactive()
     }
 
+    fn can_ask(&self) -> bool {
+        terminal::is_interactive() || terminal::is_run_from_prompt()
+    }
+
     fn progress(&self, options: ProgressOptions) -> Box<dyn ProgressDisplay> {
         Box::new(ProgressLine::new(options, self.log_interval))
     }

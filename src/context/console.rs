@@ -18,6 +18,10 @@ pub trait Console: Debug + Sync {
     fn prompt(&self, prompt: &str) -> SysResult<String>;
     /// Whether a user sees the messages and can answer prompts.
     fn is_interactive(&self) -> bool;
+    /// Whether a user can answer prompts, even if the messages are redirected.
+    fn can_ask(&self) -> bool {
+        self.is_interactive()
+    }
     fn progress(&self, options: ProgressOptions) -> Box<dyn ProgressDisplay>;
 }
 

@@ -7,6 +7,8 @@
 //! read lazily, so `version` works even if the file is broken.
 
 pub mod browsing;
+pub mod command_line;
+pub mod consent;
 pub mod console;
 pub mod container;
 pub mod deadline;
@@ -68,6 +70,7 @@ use engine::text::format;
 #[cfg(test)]
 use testutils as _;
 
+use crate::command_line::CommandLine;
 use crate::exit::Failure;
 use crate::output::{Output, WarningFilter};
 use crate::secrets::PassphraseSource;
@@ -79,6 +82,7 @@ pub const SCHEDULE_TRIAL_MARKER: &str = "schedule-on-trial";
 pub struct Context {
     /// Options typed before or after the command.
     pub global: GlobalArgs,
+    pub command_line: CommandLine,
     pub environment: ProcessEnvironment,
     pub output: Output,
     pub clock: &'static dyn Clock,
@@ -135,6 +139,7 @@ impl Context {
         Self {
             clock,
             global,
+            command_line: CommandLine::default(),
             environment,
             output,
             counters: Arc::default(),
@@ -152,7 +157,8 @@ impl Context {
 
     /// A fresh context with other options, which reads the configuration again.
     pub fn with_global_args(&self, global: GlobalArgs) -> Self {
-        Self::new(global, self.environment.clone(), self.output, self.clock)
+        let fresh = Self::new(global, self.environment.clone(), self.output, self.clock);
+        Self { command_line: self.command_line.clone(), ..fresh }
     }
 
     /// The configuration; empty if there is no file.
