@@ -28,6 +28,7 @@ use engine::text::{escape, format};
 use crate::Context;
 use crate::console::ProgressDisplay;
 use crate::exit::{CommandOutcome, Failure};
+use crate::missing_path::expect_path;
 use crate::opening;
 use crate::selection::{self, FilterArgs};
 
@@ -74,12 +75,13 @@ impl<'a> BrowseSession<'a> {
         self.snapshot_for((name, None), filter)
     }
 
-    fn snapshot_for(
+    /// Like [`Self::snapshot`], for a command that wants only a path of it.
+    pub fn snapshot_for(
         &self,
         target: (&SnapshotName, Option<&Path>),
         filter: &FilterArgs,
     ) -> Result<Snapshot, Failure> {
-        let key = target.0.to_string();
+        let key = format!("{}:{:?}", target.0, target.1);
         if let Some(snapshot) = self.chosen_snapshots.borrow().get(&key) {
             return Ok(snapshot.clone());
         }
@@ -93,16 +95,9 @@ impl<'a> BrowseSession<'a> {
         &self,
         snapshot_path: &SnapshotPath,
         filter: &FilterArgs,
-        verb: &str,
     ) -> Result<(Snapshot, SnapPath), Failure> {
         let snapshot = self.snapshot_for((&snapshot_path.snapshot, snapshot_path.path.as_deref()), filter)?;
-        let path = selection::expect_path(
-            &self.browse_context()?,
-            &snapshot,
-            snapshot_path.path.as_deref(),
-            (verb, &[]),
-        )?;
-
+        let path = expect_path(self.context, &self.browse_context()?, &snapshot, (snapshot_path, filter))?;
         Ok((snapshot, path))
     }
 

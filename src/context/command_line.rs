@@ -37,10 +37,24 @@ impl CommandLine {
             (option.is_empty() || option.starts_with(b"--") && option.ends_with(b"="))
                 .then(|| OsString::from_iter([OsStr::from_bytes(option), new.as_ref()]))
         };
-        if let Some((word, new)) = words.iter_mut().rev().find_map(|word| replaced(word).map(|new| (word, new))) {
+        if let Some((word, new)) =
+            words.iter_mut().rev().find_map(|word| replaced(word).map(|new| (word, new)))
+        {
             *word = new;
         }
         Self { words }
+    }
+
+    /// Replaces the snapshot `old` by `new`, also in `SNAP:PATH`; `None` if no argument names it.
+    pub fn with_snapshot(&self, old: &str, new: &str) -> Option<Self> {
+        let mut words = self.words.clone();
+        let path_in = |word: &OsStr| {
+            let path = word.as_bytes().strip_prefix(old.as_bytes())?;
+            (path.is_empty() || path.starts_with(b":")).then(|| OsStr::from_bytes(path).to_owned())
+        };
+        let (word, path) = words.iter_mut().find_map(|word| path_in(word).map(|path| (word, path)))?;
+        *word = OsString::from_iter([OsStr::new(new), &path]);
+        Some(Self { words })
     }
 }
 

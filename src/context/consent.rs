@@ -65,11 +65,14 @@ mod tests {
     #[test]
     fn only_a_yes_at_a_terminal_is_consent() {
         let ask = |answers: &[&str], json: bool| {
-            let mut context = Scripted::answering(answers).context(GlobalArgs { json, ..GlobalArgs::default() }, &[]);
+            let mut context =
+                Scripted::answering(answers).context(GlobalArgs { json, ..GlobalArgs::default() }, &[]);
             context.command_line = CommandLine::new(["forget", "a b"]);
             let items = vec!["one".to_owned()];
-            let question = Question { summary: "3 are lost".into(), items, total: 3, prompt: "Go?", option: "--yes" };
-            require(&context, &question).map_err(|failure| (failure.exit_status(), failure.message_with_hint()))
+            let question =
+                Question { summary: "3 are lost".into(), items, total: 3, prompt: "Go?", option: "--yes" };
+            require(&context, &question)
+                .map_err(|failure| (failure.exit_status(), failure.message_with_hint()))
         };
         let hint = "hint: to go ahead, run `lifeboat forget 'a b' --yes`";
         let unasked = Err((13, format!("nothing was changed: 3 are lost:\n  one\n  and 2 more\n{hint}")));

@@ -38,6 +38,7 @@ pub struct Failure {
     message: String,
     hint: Option<String>,
     remedy: Option<Box<Remedy>>,
+    unsaved: Option<Box<UnsavedPaths>>,
     /// True if standard output was a closed pipe; such a failure is not reported.
     pub is_broken_pipe: bool,
     /// True if the message begins with the job that failed.
@@ -48,6 +49,13 @@ pub struct Failure {
     pub is_soft_deleted: bool,
 }
 
+/// The files that a refused restore would have overwritten, for scripts.
+#[derive(Clone, Debug, serde::Serialize)]
+struct UnsavedPaths {
+    count: u64,
+    paths: Vec<String>,
+}
+
 impl Failure {
     /// A failure that the command line itself detected.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
@@ -56,6 +64,7 @@ impl Failure {
             message: password::redact_all(&message.into()),
             hint: None,
             remedy: None,
+            unsaved: None,
             is_broken_pipe: false,
             names_job: false,
             is_location_empty: false,
@@ -115,6 +124,11 @@ impl Failure {
         Self { remedy: Some(Box::new(remedy)), ..failure }
     }
 
+    /// Notes that `count` files have contents that no snapshot has; `paths` are the first.
+    pub fn with_unsaved(self, count: u64, paths: Vec<String>) -> Self {
+        Self { unsaved: Some(Box::new(UnsavedPaths { count, paths })), ..self }
+    }
+
     pub fn remedy(&self) -> Option<&Remedy> {
         self.remedy.as_deref()
     }
@@ -169,6 +183,8 @@ impl Failure {
             message: &'a str,
             hint: Option<&'a str>,
             remedy: Option<&'a Remedy>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            unsaved: Option<&'a UnsavedPaths>,
         }
         let document = Document {
             schema: "lifeboat.error/1",
@@ -176,6 +192,7 @@ impl Failure {
             message: &self.message,
             hint: self.hint.as_deref(),
             remedy: self.remedy(),
+            unsaved: self.unsaved.as_deref(),
         };
         // These types can always be serialised.
         serde_json::to_string(&document).unwrap_or_default()

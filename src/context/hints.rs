@@ -242,7 +242,7 @@ impl From<&PlanError> for Failure {
                      or device node, or apply the plan on a terminal"
                 ),
             }),
-            PlanError::UnconfirmedSystem { machine } => {
+            PlanError::UnconfirmedSystem { machine, .. } => {
                 failure.hint(format!("to allow it, add --confirm {machine}, or run it on a terminal"))
             }
             PlanError::Busy(_) => {

@@ -22,6 +22,7 @@ pub mod host_key;
 pub mod join_file;
 pub mod locks;
 pub mod missing_jobs;
+pub mod missing_path;
 pub mod new_keys;
 pub mod opening;
 pub mod operator;

@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use config::environment;
 use config::values::{parse_host, parse_tag};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Clock as _;
 use engine::base::time::Timestamp;
 use engine::browse::browse_context::{BrowseContext, root_of};
-use engine::browse::error::BrowseError;
 use engine::browse::path::SnapPath;
 use engine::browse::select;
 use engine::browse::walk::look_up;
@@ -18,7 +16,6 @@ use engine::repo::hosts::info;
 use engine::repo::hosts::moves::{self, HostMove};
 use engine::repo::layout::host_for_key;
 use engine::repo::open::Repository;
-use engine::repo::snapshot::attachment::KIND_DATABASE;
 use engine::repo::snapshot::choose::SkipWarning;
 use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName, SnapshotSelector};
 use engine::repo::snapshot::choose::outline::HostSelection;
@@ -31,14 +28,11 @@ use engine::sys::clock::SystemClock;
 use engine::sys::file::absolute;
 use engine::sys::process;
 use engine::text::{escape, format};
-use machine::action::CommandLine;
 use recovery::rescue::components::is_selected;
 
 use crate::Context;
 use crate::exit::Failure;
 
-/// Maximum number of older snapshots searched for a path that the selected snapshot lacks.
-const SEARCHED_MAX: usize = 50;
 const SERIES_LISTED_MAX: usize = 10;
 
 /// Options that filter snapshots; a snapshot must match every kind of option given.
@@ -74,6 +68,7 @@ impl FilterArgs {
             paths: self.path.iter().map(absolute).collect(),
             dump: None,
             machine: None,
+            own_hosts: Vec::new(),
         }
     }
 
@@ -81,11 +76,13 @@ impl FilterArgs {
         self.filter() == SnapshotFilter::default()
     }
 
-    /// The filter for resolving a name. Without `--host`, this machine is preferred over others that share
-    /// its host name.
-    pub fn preferring_this_machine(&self, repository: &Repository) -> SnapshotFilter {
+    /// The filter for resolving a name. Without `--host`, this host is preferred over others, and this machine over others
+    /// that share its host name.
+    pub fn preferring_this_machine(&self, context: &Context, repository: &Repository) -> SnapshotFilter {
         let machine = if self.host.is_empty() { repository.machine_id() } else { None };
-        SnapshotFilter { machine, ..self.filter() }
+        // A configuration that cannot be read does not keep a command from reading the repository.
+        let own_hosts = own_hosts(context).unwrap_or_else(|_| vec![process::host_name()]);
+        SnapshotFilter { machine, own_hosts, ..self.filter() }
     }
 }
 
@@ -107,91 +104,30 @@ pub fn choose_for(
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
     let repository = browse_context.repository.repository();
-    let chosen = select::choose(
-        browse_context,
-        name,
-        &filter.preferring_this_machine(repository),
-        context.clock.now(),
-    )?;
-    let chosen = fall_back_to_other_job(
-        context,
-        browse_context,
-        (name, path),
-        filter,
-        print_notes(context, (repository, name), chosen),
-    );
-    let wanted_path = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
-    let is_candidate = |one: &Snapshot| match &wanted_path {
-        Some(path) => root_of(one).is_ok_and(|root| look_up(browse_context, &root, path).is_ok()),
-        None => shares_source(one, &chosen),
-    };
-    warn_of_other_host(context, repository, (name, filter), &chosen, is_candidate)?;
-    Ok(chosen)
+    let filter = filter.preferring_this_machine(context, repository);
+    let chosen = select::path::choose(browse_context, (name, &path_of(path)?), &filter, context.clock.now())?;
+    Ok(print_notes(context, (repository, name), chosen))
 }
 
-/// Returns `chosen`, or a snapshot of another job of its host if only that contains `path`. Users know which file they
-/// want, but not which job backs it up.
-fn fall_back_to_other_job(
-    context: &Context,
-    browse_context: &BrowseContext<'_>,
-    (name, path): (&SnapshotName, Option<&Path>),
-    filter: &FilterArgs,
-    chosen: Snapshot,
-) -> Snapshot {
-    let allows_any_job =
-        name.job.is_none() && filter.job.is_empty() && !matches!(name.base, SnapshotSelector::Id(_));
-    let Some(path) = path.and_then(|path| path_of(Some(path)).ok()).filter(|_| allows_any_job) else {
-        return chosen;
-    };
-    let has_path =
-        |one: &Snapshot| root_of(one).is_ok_and(|root| look_up(browse_context, &root, &path).is_ok());
-    if chosen.job.is_none() || has_path(&chosen) {
-        return chosen;
-    }
-    let (repository, now) = (browse_context.repository.repository(), context.clock.now());
-    let hosts = std::slice::from_ref(&chosen.host);
-    let Ok(snapshot_list) = SnapshotList::read_hosts(repository.client(), repository.keyring(), hosts) else {
-        return chosen;
-    };
-    let jobs = snapshot_list.snapshots.iter().filter(|one| one.host == chosen.host && one.job != chosen.job);
-    let snapshot_of_job = |job: &String| {
-        let name = SnapshotName { host: Some(chosen.host.clone()), job: Some(job.clone()), ..name.clone() };
-        snapshot_list
-            .choose(&name, &filter.preferring_this_machine(repository), now)
-            .ok()
-            .map(|found| found.snapshot)
-    };
-    let jobs: BTreeSet<&String> = jobs.filter_map(|one| one.job.as_ref()).collect();
-    let Some(other) =
-        jobs.into_iter().filter_map(snapshot_of_job).filter(has_path).max_by_key(|one| one.time)
-    else {
-        return chosen;
-    };
-    context.output.note(&format!("{path} is in {}", escape::text(&choose::describe(&other))));
-    other
-}
-
-/// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
+/// Like `choose_for`, for overwriting local files: a name without a host matches only this machine's snapshots.
 pub fn choose_own(
     context: &Context,
     browse_context: &BrowseContext<'_>,
     (name, path): (&SnapshotName, Option<&Path>),
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
-    let (local_hosts, machine_filter) =
-        (own_hosts(context)?, filter.preferring_this_machine(browse_context.repository.repository()));
-    let chosen = print_notes(
-        context,
-        (browse_context.repository.repository(), name),
-        select::choose_for_this_host(
-            browse_context,
-            name,
-            &machine_filter,
-            &local_hosts,
-            context.clock.now(),
-        )?,
-    );
-    Ok(fall_back_to_other_job(context, browse_context, (name, path), filter, chosen))
+    let (repository, now) = (browse_context.repository.repository(), context.clock.now());
+    let (own_hosts, filter) = (own_hosts(context)?, filter.preferring_this_machine(context, repository));
+    let names_host =
+        matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.hosts.is_empty();
+    let own_filter = SnapshotFilter {
+        hosts: if names_host { filter.hosts.clone() } else { own_hosts.clone() },
+        ..filter.clone()
+    };
+    // The second choice fails too, and says whose snapshot the name would be.
+    let chosen = select::path::choose(browse_context, (name, &path_of(path)?), &own_filter, now)
+        .or_else(|_| select::choose_for_this_host(browse_context, name, &filter, &own_hosts, now))?;
+    Ok(print_notes(context, (repository, name), chosen))
 }
 
 /// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
@@ -217,7 +153,7 @@ pub fn choose_dump(
             Ok(select::choose(browse_context, name, filter, context.clock.now())?)
         }
     };
-    let base_filter = filter.preferring_this_machine(browse_context.repository.repository());
+    let base_filter = filter.preferring_this_machine(context, browse_context.repository.repository());
     // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
     let chosen = match name.base {
         SnapshotSelector::Id(_) => choose(&base_filter),
@@ -234,25 +170,11 @@ pub fn choose_dump(
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
         failure.add_hint(&format!("the host {host} has such a snapshot, {id}: specify that host to use it"))
     };
-    let chosen = print_notes(
+    Ok(print_notes(
         context,
         (browse_context.repository.repository(), name),
         chosen.map_err(add_other_host_hint)?,
-    );
-    let has_dump = |one: &Snapshot, name: &str| {
-        one.attachments.iter().any(|own| own.kind == KIND_DATABASE && own.name == name)
-    };
-    let has_same_dump = |one: &Snapshot| {
-        chosen.attachments.iter().any(|own| (dump.is_empty() || own.name == dump) && has_dump(one, &own.name))
-    };
-    warn_of_other_host(
-        context,
-        browse_context.repository.repository(),
-        (name, filter),
-        &chosen,
-        has_same_dump,
-    )?;
-    Ok(chosen)
+    ))
 }
 
 /// The host name for this machine's backups, unless a job or an option overrides it.
@@ -281,7 +203,7 @@ pub fn select(
     filter: &FilterArgs,
 ) -> Result<SnapshotList, Failure> {
     let mut snapshot_list = SnapshotList::read_for(repository.client(), repository.keyring(), names)?;
-    let (filter_args, filter) = (filter, filter.preferring_this_machine(repository));
+    let (filter_args, filter) = (filter, filter.preferring_this_machine(context, repository));
     if names.is_empty() {
         if let Some(damage) = snapshot_list.damage_warning(|host| filter.matches_host(host)) {
             context.report_skipped(&damage);
@@ -299,15 +221,11 @@ pub fn select(
         return Ok(snapshot_list);
     }
     let choose = |name| {
-        let chosen = print_notes(
+        Ok(print_notes(
             context,
             (repository, name),
             snapshot_list.choose(name, &filter, context.clock.now())?,
-        );
-        warn_of_other_host(context, repository, (name, filter_args), &chosen, |one| {
-            shares_source(one, &chosen)
-        })?;
-        Ok(chosen)
+        ))
     };
     let mut snapshots: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
     snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
@@ -488,109 +406,10 @@ pub(crate) fn has_path(browse_context: &BrowseContext<'_>, snapshot: &Snapshot, 
     root.zip(path).is_some_and(|(root, path)| look_up(browse_context, &root, &path).is_ok())
 }
 
-pub fn shares_source(first: &Snapshot, second: &Snapshot) -> bool {
-    first.sources.iter().any(|source| second.sources.contains(source))
-}
-
-/// Warns if `name` has picked the snapshot `chosen` of another host, although a snapshot of this machine also satisfies
-/// `is_candidate`.
-pub fn warn_of_other_host(
-    context: &Context,
-    repository: &Repository,
-    (name, filter): (&SnapshotName, &FilterArgs),
-    chosen: &Snapshot,
-    is_candidate: impl Fn(&Snapshot) -> bool,
-) -> Result<(), Failure> {
-    if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.host.is_empty() {
-        return Ok(());
-    }
-    // A configuration that cannot be read does not matter to this command.
-    let local_hosts = own_hosts(context).unwrap_or_default();
-    if local_hosts.is_empty() || local_hosts.contains(&chosen.host) {
-        return Ok(());
-    }
-    let local_filter = SnapshotFilter { hosts: local_hosts.clone(), ..SnapshotFilter::default() };
-    let snapshot_list = SnapshotList::read_to_choose(
-        repository.client(),
-        repository.keyring(),
-        name,
-        &local_filter,
-        context.clock.now(),
-    )?;
-    let jobs = snapshot_list.snapshots.iter().filter(|one| local_hosts.contains(&one.host));
-    let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
-    let candidate_of_job = |(host, job): &(&String, &Option<String>)| {
-        let job = name.job.clone().or((*job).clone().filter(|_| jobs.len() > 1));
-        let name = SnapshotName { host: Some((*host).clone()), job, ..name.clone() };
-        let found = snapshot_list
-            .choose(&name, &filter.preferring_this_machine(repository), context.clock.now())
-            .ok()?;
-        is_candidate(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
-    };
-    if let Some((_, replacement)) = jobs.iter().filter_map(candidate_of_job).max() {
-        let command = command_with_snapshot(&name.to_string(), &replacement);
-        context.output.warning(&format!(
-            "{name} is a snapshot of {}; for the snapshot of this machine: {command}",
-            chosen.host
-        ));
-    }
-    Ok(())
-}
-
-/// The command line of this process, with the snapshot `replacement` in the place of `name`.
-fn command_with_snapshot(name: &str, replacement: &str) -> String {
-    let mut words: Vec<String> = environment::command_line_args().skip(1).collect();
-    let is_snapshot_arg = |word: &&mut String| {
-        word.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
-    };
-    match words.iter_mut().find(is_snapshot_arg) {
-        Some(word) => word.replace_range(..name.len(), replacement),
-        None => words.push(replacement.to_owned()),
-    }
-    CommandLine::new(["lifeboat"].into_iter().chain(words.iter().map(String::as_str))).display()
-}
-
 /// Converts a typed path to a path in a snapshot; the root if there is none.
 pub fn path_of(path: Option<&Path>) -> Result<SnapPath, Failure> {
     let bytes = path.map(|path| path.as_os_str().as_bytes()).unwrap_or_default();
     SnapPath::parse(bytes).map_err(Failure::from)
-}
-
-/// Checks that `snapshot` contains the given path. If not, the error suggests similar paths, another snapshot
-/// that contains the path, and a command built from `verb` and `options`.
-pub fn expect_path(
-    browse_context: &BrowseContext<'_>,
-    snapshot: &Snapshot,
-    path_arg: Option<&Path>,
-    (verb, options): (&str, &[&str]),
-) -> Result<SnapPath, Failure> {
-    let path = path_of(path_arg)?;
-    let missing = match look_up(browse_context, &root_of(snapshot)?, &path) {
-        Ok(_) => return Ok(path),
-        Err(error @ (BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. })) => error,
-        Err(error) => return Err(error.into()),
-    };
-    let failure = Failure::from(missing);
-    let repository = browse_context.repository.repository();
-    // If the snapshots cannot be listed, return the original error without a suggestion.
-    let select_hosts = |_| vec![snapshot.host.clone()];
-    let Ok(snapshot_list) = SnapshotList::read_selected(
-        repository.client(),
-        repository.keyring(),
-        SystemClock.now(),
-        select_hosts,
-    ) else {
-        return Err(failure);
-    };
-    Err(match find_other_with_path(browse_context, &snapshot_list, snapshot, &path) {
-        None => failure,
-        Some(other) => {
-            let snapshot_path = format!("{}:{path}", snapshot_list.name_of(other));
-            let words = ["lifeboat", verb, &snapshot_path].into_iter().chain(options.iter().copied());
-            let command = CommandLine::new(words).display();
-            failure.hint(format!("{} has it: {command}", choose::describe(other)))
-        }
-    })
 }
 
 /// Builds a hint that names the newest snapshot for which `predicate` is true.
@@ -601,26 +420,6 @@ pub(crate) fn suggest_other(
     let snapshot_list = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
     let found = snapshot_list.snapshots.iter().rfind(|snapshot| predicate(snapshot))?;
     Some(format!("{} has one; refer to it as {}", choose::describe(found), snapshot_list.name_of(found)))
-}
-
-/// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older
-/// snapshots of the same job, then the newest of other hosts.
-fn find_other_with_path<'a>(
-    browse_context: &BrowseContext<'_>,
-    snapshot_list: &'a SnapshotList,
-    chosen: &Snapshot,
-    path: &SnapPath,
-) -> Option<&'a Snapshot> {
-    let (host, chosen_series) = (choose::host_of(chosen), choose::series(chosen));
-    let older =
-        snapshot_list.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == chosen_series);
-    let has_path = |snapshot: &&Snapshot| {
-        root_of(snapshot).is_ok_and(|root| look_up(browse_context, &root, path).is_ok())
-    };
-    let newest = snapshot_list.newest_of_each(SystemClock.now()).into_iter();
-    let (same_host, other_hosts): (Vec<_>, Vec<_>) =
-        newest.partition(|snapshot| choose::host_of(snapshot) == host);
-    same_host.into_iter().chain(older.take(SEARCHED_MAX)).chain(other_hosts).find(has_path)
 }
 
 /// The name of this machine in events.

@@ -1,5 +1,6 @@
 //! Resolves a snapshot's name for a runbook. A person sees which snapshot `latest` was, and can stop; a runbook goes on, on
 //! whichever machine runs it. So its names must mean one host, and without a path or a dump, one job.
+//! The same holds for a restore of files to their own paths.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +13,7 @@ use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName, Snapsho
 
 use crate::Context;
 use crate::exit::Failure;
-use crate::selection::{has_path, own_hosts};
+use crate::selection::{FilterArgs, has_path, own_hosts};
 
 /// What is restored from the snapshot.
 #[derive(Clone, Copy, Debug)]
@@ -70,4 +71,36 @@ pub fn qualify(
     } else {
         SnapshotName { host: first.host.clone(), ..name.clone() }
     })
+}
+
+/// Fails if `chosen` is another host's snapshot that `name` does not ask for, and is about to take the place of this
+/// machine's files. That is only no guess if this machine has no backups, and no third host has `path`.
+pub fn refuse_guessed_host(
+    context: &Context,
+    browse_context: &BrowseContext<'_>,
+    (name, path): (&SnapshotName, Option<&Path>),
+    filter: &FilterArgs,
+    chosen: &Snapshot,
+) -> Result<(), Failure> {
+    let (repository, now) = (browse_context.repository.repository(), context.clock.now());
+    let filter = filter.preferring_this_machine(context, repository);
+    let names_host =
+        matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.hosts.is_empty();
+    if names_host || filter.is_own(chosen) {
+        return Ok(());
+    }
+    let list = SnapshotList::read_selected(repository.client(), repository.keyring(), now, |_| Vec::new())?;
+    let fits = |one: &&Snapshot| {
+        name.admits(one) && filter.matches(one) && path.is_none_or(|path| has_path(browse_context, one, path))
+    };
+    let others = list.newest_of_each(now).into_iter().filter(fits);
+    let hosts: BTreeSet<&str> = others.chain([chosen]).map(|one| one.host.as_str()).collect();
+    if hosts.len() == 1 && !list.snapshots.iter().any(|one| filter.is_own(one)) {
+        return Ok(());
+    }
+    let names =
+        hosts.iter().map(|host| SnapshotName { host: Some((*host).to_owned()), ..name.clone() }.to_string());
+    let names = Vec::from_iter(names).join(", ");
+    Err(Failure::usage(format!("this host has no such snapshot, and {name} could be {names}"))
+        .hint("name the host whose files are to be restored here"))
 }

@@ -42,6 +42,7 @@ use crate::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
 use crate::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use crate::restore::guard::unsaved::Clearance;
 use crate::restore::guard::{RestoreGuards, UNPROTECTED};
 use crate::restore::options::{RestoreOptions, RestoreSelection};
 use crate::restore::plan::plan;
@@ -250,7 +251,7 @@ impl<'a> Run<'a> {
         let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::uniform(None));
         let guards = RestoreGuards { protected: &UNPROTECTED, trust, user_excludes: &[] };
         let planned = plan(&source, &origin_of(&snapshot)?, &options, guards, &monitor, &interrupt)?;
-        let summary = execute(&source, &planned, &options, &monitor, &interrupt)?;
+        let summary = execute(&source, &planned, &options, &Clearance::by_consent(), &monitor, &interrupt)?;
         match summary.failed.first() {
             Some(failed) => Err(format!("{}: {}", failed.path, failed.why).into()),
             None => Ok(target),

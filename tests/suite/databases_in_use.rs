@@ -298,7 +298,7 @@ fn a_log_in_use_is_not_treated_as_stale_and_a_dead_programs_log_is_not_discarded
     });
     let copy = world.path("copy.db");
     fs::copy(&file, &copy).unwrap();
-    assert_eq!(world.run(&["restore", &place, "--in-place"]).status, Some(0));
+    assert_eq!(world.run(&["restore", &place, "--in-place", "--yes"]).status, Some(0));
     let count = |file: &Path| {
         let mut sqlite = Command::new("sqlite3");
         sqlite.args(["-batch", text(file), "SELECT count(*) FROM t"]);

@@ -155,11 +155,11 @@ fn a_mounted_file_is_overwritten_even_in_a_read_only_directory() {
     run_script(
         "mkdir src; echo good > outside; : > src/file; mount --bind outside src/file; ends 0 $LB backup src
         for text in bad 'much worse' ''; do
-            echo $text > outside; chmod 666 outside; ends 0 $LB restore latest:$PWD/src --in-place
+            echo $text > outside; chmod 666 outside; ends 0 $LB restore latest:$PWD/src --in-place --yes
             test \"$(cat outside) $(stat -c %a outside) $(ls -A src)\" = 'good 644 file'
         done
         $LB backup src; mount --rbind src src; mount -o remount,bind,ro src
-        echo bad > outside; ends 0 $LB restore latest:$PWD/src --in-place; test $(cat outside) = good",
+        echo bad > outside; ends 0 $LB restore latest:$PWD/src --in-place --yes; test $(cat outside) = good",
     );
 }
 
@@ -173,13 +173,13 @@ fn a_file_is_read_unless_it_is_known_to_be_the_one_that_was_saved_or_restored() 
             unread $LB restore latest:$PWD/src --in-place; unread $LB diff latest live:
             mkdir standby; ends 0 $LB restore latest:$PWD/src -t standby
             for run in 1 2; do unread $LB restore latest:$PWD/src -t standby; done
-            build standby 4; ends 0 $LB restore latest:$PWD/src -t standby; diff -r src standby
+            build standby 4; ends 0 $LB restore latest:$PWD/src -t standby --yes; diff -r src standby
             build src 2; build next 5; sleep 0.1; ends 0 $LB backup src
             ends 0 $LB restore latest:$PWD/src -t standby; diff -r src standby
-            rm -r standby/Dir; mv other/Dir standby; ends 0 $LB restore latest:$PWD/src -t standby
+            rm -r standby/Dir; mv other/Dir standby; ends 0 $LB restore latest:$PWD/src -t standby --yes
             diff -r src standby
             mv src/Dir gone; mv next/Dir src; ends 0 $LB diff latest live:; grep Dir/deep/two out
-            ends 0 $LB restore latest:$PWD/src --in-place; diff -r src standby"#,
+            ends 0 $LB restore latest:$PWD/src --in-place --yes; diff -r src standby"#,
         );
     }
 }

@@ -40,6 +40,35 @@ fn an_acl_follows_its_account_and_never_passes_to_another() {
 
 #[test]
 #[ignore = "system"]
+fn what_a_private_home_has_protected_stays_private_wherever_it_is_restored() {
+    run_script(
+        r#"chmod 755 .; mkdir -p home/payroll; echo pay > home/payroll/list; chmod -R a+rX home; chown -R anna home; chmod 700 home
+        $LB backup home; from=latest:$PWD/home; mkdir -m 755 new old single renamed renamed/payroll; mkdir -m 700 closed
+        for twice in 1 2; do
+            $LB restore $from/payroll -t new/payroll; $LB restore $from -t old
+            $LB restore $from/payroll/list -t single/payroll; $LB restore $from/payroll/list --to-file renamed/payroll/list
+            for place in new old single renamed; do test $(readers $place) = 41001; done
+        done
+        $LB restore $from/payroll -t closed/payroll; test $(stat -c %a closed/payroll) = 755
+        rm -r home/payroll; $LB restore $from/payroll --in-place; test $(stat -c %a home/payroll) = 755
+        rm -r home/payroll; chmod 755 home; $LB restore $from/payroll --in-place; test $(readers home) = 41001"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_missing_owner_never_passes_to_the_account_with_its_number() {
+    run_script(
+        r#"setfacl -bR files; chown -R anna files/payroll; chmod 4700 files/payroll/list; $LB backup files; accounts bob=41001
+        restore taken 2> told && exit 1 || test $? = 3; grep 'no user anna here.*bob' told
+        test -z "$(readers taken)"; test $(stat -c %u:%a taken/payroll/list) = 0:700
+        accounts bob=41001 anna=41003; restore taken; test $(readers taken) = 41003
+        accounts; restore free; test $(readers free) = 41001"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
 fn an_acl_of_an_earlier_release_follows_an_owner_and_gets_its_names_with_the_next_backup() {
     if crate::skip::tool("LIFEBOAT_TEST_OLDER", "an earlier release").is_none() {
         return;

@@ -11,6 +11,7 @@ use engine::base::time::Timestamp;
 use engine::repo::snapshot::listing;
 use engine::restore::execute::execute;
 use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use engine::restore::guard::unsaved::Clearance;
 use engine::restore::guard::{ProtectedPaths, RestoreGuards};
 use engine::restore::options::RestoreOptions;
 use engine::restore::plan::plan;
@@ -116,7 +117,9 @@ fn a_restore_follows_the_chunks_that_a_prune_moves_and_reports_no_damage() {
             .unwrap();
 
     assert_eq!(world.json(&["prune", "--json"])["packs_regrouped"], 1);
-    let summary = execute(&restore_source, &planned, &options, &NullMonitor, &interrupt).unwrap();
+    let summary =
+        execute(&restore_source, &planned, &options, &Clearance::by_consent(), &NullMonitor, &interrupt)
+            .unwrap();
     assert!(summary.failed.is_empty() && tree(&world.path("out")) == *expected, "{summary:?}");
     assert_eq!(indexed.updated_damage(Timestamp::default()), None);
     assert_eq!(summary.requests, planned.counts().requests, "the missing pack was asked for block by block");

@@ -92,7 +92,7 @@ fn a_user_restore_skips_inaccessible_directories_and_writes_into_read_only_ones(
         export LIFEBOAT_STATE_DIR=$PWD/user/state LIFEBOAT_CACHE_DIR=$PWD/user/cache HOME=$PWD/user
         d=$PWD; while [ $d != / ]; do chmod a+x $d; d=$(dirname $d); done
         status=0; setpriv --reuid 1234 --regid 1234 --clear-groups $1 restore \"latest:$PWD/source\" \\
-            --target source 2> told || status=$?
+            --target source --yes 2> told || status=$?
         echo $status > status";
     if !in_namespace(&world, script) {
         return;
@@ -142,7 +142,7 @@ fn in_place_latest_never_means_another_machine() {
     let restore = |name: &str, more: &[&str]| {
         fs::write(&file, "broken").unwrap();
         let place = format!("{name}:{}", file.display());
-        let run = world.run(&[&["restore", &place, "--in-place"], more].concat());
+        let run = world.run(&[&["restore", &place, "--in-place", "--yes"], more].concat());
         (run.status, fs::read_to_string(&file).unwrap(), run.stderr)
     };
     back_up("another's", &["--host", "web1"]);
@@ -405,7 +405,7 @@ fn a_partial_in_place_restore_keeps_hard_links_to_files_outside_it() {
     let what = format!("latest:{}", world.path("source/a").display());
     let spoil_and_restore = || {
         fs::write(&one, "spoilt, and longer").unwrap();
-        let run = world.run(&["restore", &what, "--in-place"]);
+        let run = world.run(&["restore", &what, "--in-place", "--yes"]);
         assert_eq!((run.status, &fs::read(&one).unwrap()[..]), (Some(0), &b"before"[..]), "{run:?}");
         run
     };
@@ -433,8 +433,9 @@ fn a_change_that_kept_size_and_time_is_undone_and_correct_data_is_not_downloaded
     fs::File::options().write(true).open(&path).unwrap().set_modified(time).unwrap();
     fs::set_permissions(world.path("source/touched"), fs::Permissions::from_mode(0o600)).unwrap();
     let what = format!("latest:{}", world.path("source").display());
-    let restore =
-        |more: &[&str]| world.json(&[&["restore", &what, "--in-place", "--json"][..], more].concat());
+    let restore = |more: &[&str]| {
+        world.json(&[&["restore", &what, "--in-place", "--yes", "--json"][..], more].concat())
+    };
     assert_eq!(restore(&["--overwrite", "by-time"])["files"], 0);
     assert_eq!(fs::read(&path).unwrap(), b"is it was");
     let plan = restore(&["--dry-run"]);

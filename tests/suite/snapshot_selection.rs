@@ -102,13 +102,55 @@ fn latest_among_several_jobs_reports_its_choice_and_which_job_has_a_missing_path
         let target = world.path("out");
         let file = place(&world, "latest", "etc/hosts");
         let more: &[&str] = if verb == "restore" { &["--target", target.to_str().unwrap()] } else { &[] };
-        let failed = expect(&world, 2, &[&[verb, &file], more].concat());
+        let found = expect(&world, 0, &[&[verb, &file], more].concat());
+        assert!(found.stderr.contains("of web1, job files"), "{found:?}");
+        let failed = expect(&world, 2, &[&[verb, &place(&world, "latest@db1", "etc/hosts")], more].concat());
         let hint = failed.stderr.lines().find(|line| line.starts_with("hint: ")).unwrap();
         assert!(hint.contains("of web1, job files"), "{hint}");
         let command: Vec<&str> = hint.split_once(": lifeboat ").unwrap().1.split(' ').collect();
-        assert_eq!(command[1], place(&world, "latest@web1/files", "etc/hosts"));
+        assert_eq!(command, [&[verb, &place(&world, "latest@web1/files", "etc/hosts")], more].concat());
         expect(&world, 0, &command);
     }
+}
+
+#[test]
+fn this_host_and_the_path_narrow_a_name_before_the_date_does() {
+    let world = fleet();
+    let backup = |text: &str, words: &[&str]| {
+        fs::write(world.path("etc/hosts"), text).unwrap();
+        expect(&world, 0, &[&["backup", "files"], words].concat());
+    };
+    let cat = |name: &str, file: &str| lifeboat(&world, &["cat", &place(&world, name, file)]);
+    let (etc, target) = (place(&world, "latest", "etc"), world.path("etc"));
+    let put_back =
+        |status| expect(&world, status, &["restore", &etc, "--target", target.to_str().unwrap(), "--yes"]);
+    put_back(0);
+    backup("of web2", &["--host", "web2"]);
+    assert!(put_back(2).stderr.contains("latest@web1, latest@web2"));
+
+    backup("own, old", &["--time", "9 days ago"]);
+    fs::remove_file(world.path("etc/nginx.conf")).unwrap();
+    backup("own", &["--time", "5 days ago"]);
+    fs::write(world.path("etc/late"), "late").unwrap();
+    backup("own, new", &["--time", "1 day ago"]);
+    put_back(0);
+    assert_eq!(fs::read_to_string(world.path("etc/hosts")).unwrap(), "own, new");
+    assert_eq!(cat("3 days ago", "etc/hosts").stdout, "own");
+    assert_eq!(cat("3 days ago", "etc/nginx.conf").stdout, "x");
+    assert_eq!(cat("latest", "dumps/all.sql").stdout, "d", "only another host has ever had it");
+
+    // This host has had these, so another host's are not taken; nor is anything from after the date suggested.
+    let deleted =
+        expect(&world, 2, &["restore", &place(&world, "latest", "etc/nginx.conf"), "--to-file", "old"]);
+    let suggested: Vec<&str> = deleted.stderr.trim().rsplit_once("lifeboat ").unwrap().1.split(' ').collect();
+    assert_eq!(suggested[2..], ["--to-file", "old"]);
+    expect(&world, 0, &suggested);
+    assert!(world.path("old").exists() && !world.path("etc/nginx.conf").exists());
+    let late = expect(&world, 2, &["restore", &place(&world, "3 days ago", "etc/late"), "--to-file", "old"]);
+    assert!(
+        late.stderr.contains("lifeboat history") && !late.stderr.contains("lifeboat restore"),
+        "{late:?}"
+    );
 }
 
 #[test]

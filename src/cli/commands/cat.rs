@@ -43,7 +43,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         if file.path.is_none() {
             return Err(Failure::usage("specify a file: SNAP:PATH"));
         }
-        let (snapshot, path) = session.resolve_path(file, &args.filter, "cat")?;
+        let (snapshot, path) = session.resolve_path(file, &args.filter)?;
         if cat::cat(&session.browse_context()?, &snapshot, &path, &mut out)?.fault.is_some() {
             outcome = CommandOutcome::Reported(ErrorKind::Partial);
         }

@@ -7,7 +7,8 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use context::Context;
 use context::browsing::{BrowseSession, listed_path};
 use context::exit::{CommandOutcome, CommandResult, Failure};
-use context::selection::{self, FilterArgs, path_of};
+use context::missing_path::expect_path;
+use context::selection::{FilterArgs, path_of};
 use engine::base::role::Role;
 use engine::browse::diff::{DiffEntry, DiffKind, DiffOptions, diff_snapshots};
 use engine::browse::diff_live::{LiveScope, diff_live};
@@ -56,7 +57,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             "the first side must be a snapshot; only the second side can be the live tree",
         ));
     };
-    let old_snapshot = session.snapshot(&old.snapshot, &args.filter)?;
+    let old_snapshot = session.snapshot_for((&old.snapshot, old.path.as_deref()), &args.filter)?;
     let path = path_of(old.path.as_deref())?;
     let options = DiffOptions { contents_only: !args.metadata, is_brief: false };
     let json = context.output.json;
@@ -66,7 +67,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let browse_context = session.browse_context()?;
     let result = match &args.new {
         DiffSide::Snapshot(new) => {
-            let new_snapshot = session.snapshot(&new.snapshot, &args.filter)?;
+            let new_snapshot = session.snapshot_for((&new.snapshot, new.path.as_deref()), &args.filter)?;
             if path_of(new.path.as_deref())?.to_bytes() != path.to_bytes() {
                 return Err(Failure::usage("both sides must specify the same path"));
             }
@@ -83,7 +84,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let summary = match result {
         // Look the path up in the old snapshot to get an error that suggests similar paths.
         Err(BrowseError::NotFound { .. }) => {
-            selection::expect_path(&browse_context, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
+            expect_path(context, &browse_context, &old_snapshot, (old, &args.filter))?;
             result?
         }
         result => result?,

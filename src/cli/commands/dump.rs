@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             .hint("send it to a file or a program: lifeboat dump SNAP:PATH | tar t"));
     }
     let session = BrowseSession::new(context, Role::Restorer, "reading files")?;
-    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter, "dump")?;
+    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter)?;
     let browse_context = session.browse_context()?;
     let report = match &args.output {
         None => {

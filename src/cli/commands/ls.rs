@@ -47,7 +47,7 @@ pub struct Args {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let session = BrowseSession::new(context, Role::Maintainer, "listing files")?;
-    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter, "ls")?;
+    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter)?;
     let mut out = BufWriter::new(StatusAwareStdout::lock());
     let json = context.output.json;
     let mut is_empty = true;

@@ -97,7 +97,7 @@ fn mount_contents(
     indexed: &IndexedRepository,
 ) -> Result<MountContents, Failure> {
     let Some(snapshot_path) = &args.snapshot else {
-        return Ok(MountContents::All(args.filter.preferring_this_machine(indexed.repository())));
+        return Ok(MountContents::All(args.filter.preferring_this_machine(context, indexed.repository())));
     };
     let browse_context = BrowseContext {
         repository: indexed,

@@ -3,10 +3,10 @@
 //! The library plans first; this file turns options into a plan, and shows or executes it.
 
 mod device;
-mod newer;
 mod report;
 mod resume;
 mod single_file;
+mod unsaved;
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
@@ -16,8 +16,9 @@ use config::values::SnapshotPath;
 use context::Context;
 use context::browsing::save_new_damage;
 use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::missing_path::expect_path;
 use context::selection::{self, FilterArgs};
-use context::unambiguous::{RestoredPart, qualify};
+use context::unambiguous::{RestoredPart, qualify, refuse_guessed_host};
 use context::{opening, replicas, safeguards};
 use engine::base::budget::MemoryBudget;
 use engine::base::monitor::NullMonitor;
@@ -34,6 +35,7 @@ use engine::restore::plan::owners::{OwnerResolver, has_accounts};
 use engine::restore::plan::{plan, prefetch_trees};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::block::is_block_device;
+use engine::sys::file::absolute;
 use engine::sys::process;
 use engine::text::escape;
 use machine::container::record;
@@ -51,6 +53,9 @@ use crate::cli::warm_up::ColdStorageArgs;
 /// Nothing is ever written outside the target, whatever the repository contains. If a file already exists,
 /// only the differences are fetched. To continue an interrupted restore, run the same command again: it
 /// completes the same snapshot, even if `latest` now refers to a newer one.
+///
+/// Before it overwrites contents that no snapshot has, it lists those files and asks. Without a terminal, or if you
+/// decline, nothing is changed, and the exit status is 13. --yes and --overwrite give consent in advance.
 ///
 /// Hard links are preserved among the restored paths. Links outside the restore keep their existing file, so
 /// restoring only one name of a hard-linked file separates it from the others.
@@ -91,7 +96,8 @@ pub struct Args {
     ///
     /// The mode and owner of every restored directory are restored too. With SNAP:PATH, the target corresponds to
     /// PATH, and gets its mode and owner if it is created; an existing target keeps its own. If PATH is a file, it is
-    /// restored into that directory; --to-file gives it another name.
+    /// restored into that directory; --to-file gives it another name. What a private directory above PATH has
+    /// protected is closed to other accounts.
     #[arg(long, short, value_name = "DIR")]
     pub target: Option<PathBuf>,
 
@@ -107,11 +113,7 @@ pub struct Args {
     #[arg(long)]
     pub in_place: bool,
 
-    /// Overwrite newer files without asking
-    ///
-    /// On a terminal, a restore to the original location lists the files that are newer than in the snapshot,
-    /// and asks. If you decline, nothing is changed, and the exit status is 13. It does not ask with --json,
-    /// or if standard input or standard error is redirected.
+    /// Overwrite contents that no snapshot has, without asking
     #[arg(long, short, conflicts_with = "to_device")]
     pub yes: bool,
 
@@ -137,13 +139,15 @@ pub struct Args {
     /// Read every restored file and compare it with the repository's checksums
     ///
     /// Existing files are read as well, even if size and times are unchanged, and restored if they differ.
-    /// This also finds bit rot, which does not change a file's times.
+    /// This also finds bit rot, which does not change a file's times. A file that is named singly is always read.
     #[arg(long)]
     pub verify: bool,
 
-    /// How to treat files that already exist
-    #[arg(long, value_name = "WHEN", value_parser = one_of(OVERWRITE_MODES), default_value = "if-changed")]
-    pub overwrite: OverwriteMode,
+    /// How to treat files that already exist, without asking
+    ///
+    /// The default is `if-changed`, after a question if no snapshot has a file's contents.
+    #[arg(long, value_name = "WHEN", value_parser = one_of(OVERWRITE_MODES))]
+    pub overwrite: Option<OverwriteMode>,
 
     /// Delete entries at the target that are not in the snapshot
     ///
@@ -233,8 +237,9 @@ pub struct OwnerArgs {
 
     /// Use the numeric ids of owners and groups, not their names
     ///
-    /// This is the default if a whole system, with /etc/passwd, is restored to a directory other than /,
-    /// because this machine may use other ids for the same names.
+    /// This is the default if a whole system, with /etc/passwd, is restored,
+    /// because this machine may use other ids for the same names. Otherwise, a name that is missing here keeps its
+    /// id, unless another account has that: then root gets the files, and the exit status is 3.
     #[arg(long)]
     pub numeric_owner: bool,
 
@@ -285,7 +290,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         return Err(Failure::usage("--target is a block device, not a directory")
             .hint(format!("to overwrite it with a saved disk, use --to-device {}", escape::path(device))));
     }
-    if args.delete && args.overwrite == OverwriteMode::KeepBoth {
+    if args.delete && args.overwrite == Some(OverwriteMode::KeepBoth) {
         return Err(Failure::usage("--delete would remove the copies that `--overwrite keep-both` makes"));
     }
     if args.dry_run {
@@ -305,14 +310,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     repository.keyring().require_role(Role::Restorer, "restoring files")?;
     let indexed = repository.load_for_reading(OpenPurpose::Restore)?;
     let browse_context = BrowseContext { repository: &indexed, monitor: &NullMonitor, interrupt, threads: 1 };
-    let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
-    let part = (RestoredPart::Files(path), args.in_place);
-    let name = &if args.unambiguous { qualify(context, &browse_context, name, part)? } else { name.clone() };
-    let snapshot = if args.in_place {
-        selection::choose_own(context, &browse_context, (name, path), &args.filter)?
-    } else {
-        selection::choose_for(context, &browse_context, (name, path), &args.filter)?
-    };
+    let snapshot = choose(args, context, &browse_context)?;
     if let Some(device) = &args.to_device {
         return device::run(args, context, &browse_context, &snapshot, device);
     }
@@ -322,14 +320,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let (snapshot, interrupted) = resume::snapshot_to_restore(args, context, &browse_context, snapshot)?;
     if args.snapshot.path.is_some() {
-        let target = args.target.as_ref().map(|target| target.to_string_lossy());
-        let target_args = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
-        selection::expect_path(
-            &browse_context,
-            &snapshot,
-            args.snapshot.path.as_deref(),
-            ("restore", &target_args),
-        )?;
+        expect_path(context, &browse_context, &snapshot, (&args.snapshot, &args.filter))?;
     }
     let file_note = single_file::check(args, &browse_context, &snapshot)?;
     let project = snapshot.attachments.iter().find(|one| one.kind == record::KIND).filter(|_| args.in_place);
@@ -348,7 +339,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let origin = origin_of(&snapshot)?;
     prefetch_trees(&source, &options.selection);
     if options.owners.mode == OwnerMode::ByName
-        && options.target != Path::new("/")
+        && (options.target != Path::new("/") || replaces_accounts(args))
         && process::is_root()
         && has_accounts(&source, &origin, options.selection.subpath.as_deref())
     {
@@ -378,14 +369,14 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         warm_up::show(context, &restore_plan);
         return Ok(CommandOutcome::Done);
     }
-    newer::confirm(args, context, &restore_plan)?;
+    let clearance = unsaved::clear(args, context, (&source, &snapshot), &restore_plan)?;
     if let Some(waiting) =
         warm_up::run(&args.cold, context, &source, &mut restore_plan, (&*progress, interrupt))?
     {
         progress.finish();
         return Ok(waiting);
     }
-    let result = execute(&source, &restore_plan, &options, &*progress, interrupt);
+    let result = execute(&source, &restore_plan, &options, &clearance, &*progress, interrupt);
     progress.finish();
     result.iter().try_for_each(|summary| source.ensure_not_pruned(&snapshot, summary))?;
     save_new_damage(context, &indexed);
@@ -403,6 +394,44 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     file_note.inspect(|text| context.output.note(text));
     let mixed_snapshots_error = resume::discard_journals(&interrupted, args, context)?;
     Ok(summary.kind().or(mixed_snapshots_error).map_or(CommandOutcome::Done, CommandOutcome::Reported))
+}
+
+/// The snapshot that the arguments mean. Files go back to their own paths only from this host, unless the name says
+/// otherwise, or this machine has no backups and only one host has those paths.
+fn choose(args: &Args, context: &Context, browse_context: &BrowseContext<'_>) -> Result<Snapshot, Failure> {
+    let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
+    let part = (RestoredPart::Files(path), args.in_place);
+    let name = &if args.unambiguous { qualify(context, browse_context, name, part)? } else { name.clone() };
+    if args.in_place {
+        return selection::choose_own(context, browse_context, (name, path), &args.filter);
+    }
+    let snapshot = selection::choose_for(context, browse_context, (name, path), &args.filter)?;
+    if is_original_place(args) {
+        refuse_guessed_host(context, browse_context, (name, path), &args.filter, &snapshot)?;
+    }
+    Ok(snapshot)
+}
+
+/// True if `--target` or `--to-file` names the place from which the files were saved.
+fn is_original_place(args: &Args) -> bool {
+    let origin = Path::new("/").join(args.snapshot.path.as_deref().unwrap_or(Path::new("/")));
+    let is_same = |place: &Path, origin: &Path| {
+        let [place, origin] =
+            [place, origin].map(|path| path.canonicalize().unwrap_or_else(|_| absolute(path)));
+        place == origin
+    };
+    let is_parent =
+        |target: &Path| origin.is_file() && origin.parent().is_some_and(|parent| is_same(target, parent));
+    args.target.iter().chain(&args.to_file).any(|place| is_same(place, &origin) || is_parent(place))
+}
+
+/// True if a restore to `/` replaces this machine's /etc/passwd with the snapshot's, if that has one.
+fn replaces_accounts(args: &Args) -> bool {
+    let SelectionArgs { include, exclude } = &args.selection;
+    args.snapshot.path.as_ref().is_none_or(|path| Path::new("/etc/passwd").starts_with(path))
+        && include.is_empty()
+        && exclude.is_empty()
+        && !args.overwrite.unwrap_or_default().may_keep()
 }
 
 fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
@@ -427,7 +456,7 @@ fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptio
     }
     RestoreOptions {
         selection: RestoreSelection { subpath, paths, include, exclude, sample: None },
-        overwrite: args.overwrite,
+        overwrite: args.overwrite.unwrap_or_default(),
         file_name: args.to_file.as_deref().and_then(Path::file_name).map(|name| name.as_bytes().to_vec()),
         delete: args.delete,
         verify: args.verify,

@@ -32,7 +32,7 @@ use crate::cli::commands::drill::show::due_reason;
 /// `latest@HOST/JOB`; `latest~1` for the previous snapshot of the same host and job; an id prefix; and a time,
 /// for the newest snapshot started by then: `2026-12-01`, `"2026-12-01 06:00"`, `yesterday`, `"last tuesday"`,
 /// `"3 days ago"`, `"2 hours ago"`. A date means the end of that day. --host, --job, --tag and --path filter
-/// the snapshots.
+/// the snapshots. A name without a host means this host's snapshot, if it has any.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat snapshots --repo /backup/repo": "List all, by host and job, the newest of each last.",

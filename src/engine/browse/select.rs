@@ -2,6 +2,8 @@
 //!
 //! A snapshot's record may be intact while its tree is lost. Such a snapshot is skipped.
 
+pub mod path;
+
 use std::collections::HashSet;
 
 use crate::base::error_kind::{ErrorKind, chain};

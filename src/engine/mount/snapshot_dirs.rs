@@ -82,7 +82,7 @@ impl SnapshotDirs {
         let repository = source.repository().clone();
         let hosts: BTreeSet<String> =
             filter.hosts.iter().map(|host| name::strip_machine_suffix(host).to_owned()).collect();
-        let is_filtered = SnapshotFilter { machine: None, ..filter.clone() } != SnapshotFilter::default();
+        let is_filtered = filter.narrows();
         // An outline does not show which hosts have begun a job or a tag lately.
         let needs_newest = hosts.is_empty() && is_filtered;
         let watch = SnapshotWatch::new(source, HostSelection { hosts, needs_newest });

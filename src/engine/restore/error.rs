@@ -8,6 +8,7 @@ use crate::filter::FilterError;
 use crate::repo::tree::lookup::MissingPath;
 use crate::restore::cold::ColdCounts;
 use crate::restore::guard::RestoreRefusal;
+use crate::restore::guard::unsaved::UnsavedFiles;
 use crate::restore::source::SourceError;
 use crate::sys::error::SysError;
 use crate::text::format::pluralize;
@@ -31,6 +32,8 @@ pub enum RestoreError {
     Source(#[from] SourceError),
     #[error(transparent)]
     Refused(#[from] RestoreRefusal),
+    #[error(transparent)]
+    Unsaved(#[from] UnsavedFiles),
     #[error("the target cannot be used")]
     Target(#[source] SysError),
     #[error("cannot write the restore journal")]
@@ -99,7 +102,7 @@ impl RestoreError {
             | RestoreError::NothingSelected { .. }
             | RestoreError::Pattern(_)
             | RestoreError::UnknownOwner { .. } => ErrorKind::Usage,
-            RestoreError::Cold { .. } => ErrorKind::Waiting,
+            RestoreError::Cold { .. } | RestoreError::Unsaved(_) => ErrorKind::Waiting,
             RestoreError::Interrupted => ErrorKind::Interrupted,
             _ => ErrorKind::Failed,
         }

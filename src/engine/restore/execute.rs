@@ -25,6 +25,7 @@ use crate::restore::claim::revoke_claims;
 use crate::restore::databases::in_use;
 use crate::restore::error::RestoreError;
 use crate::restore::execute::run::RestoreRun;
+use crate::restore::guard::unsaved::Clearance;
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::RestorePlan;
 use crate::restore::plan::schedule::FetchSchedule;
@@ -37,6 +38,7 @@ pub fn execute(
     source: &dyn RestoreSource,
     plan: &RestorePlan,
     options: &RestoreOptions,
+    clearance: &Clearance,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
 ) -> Result<RestoreSummary, RestoreError> {
@@ -51,7 +53,7 @@ pub fn execute(
     revoke_claims(plan);
     let started = Instant::now();
     let run = RestoreRun::begin(source, plan, options, monitor, interrupt)?;
-    let verified = match run.run_steps() {
+    let verified = match run.run_steps(clearance) {
         Ok(verified) => verified,
         Err(error) => {
             run.abandon_all();
@@ -70,7 +72,7 @@ pub fn execute(
 }
 
 impl RestoreRun<'_> {
-    fn run_steps(&self) -> Result<Option<u64>, RestoreError> {
+    fn run_steps(&self, clearance: &Clearance) -> Result<Option<u64>, RestoreError> {
         let counts = self.plan.counts();
         self.monitor.event(MonitorEvent::Stage("restoring"));
         self.monitor.event(MonitorEvent::Total { files: counts.files, bytes: counts.restore_bytes });
@@ -82,7 +84,7 @@ impl RestoreRun<'_> {
         self.check_stopped()?;
         self.make_nodes();
         self.check_stopped()?;
-        let fetch_mask = self.compare();
+        let fetch_mask = self.compare(clearance);
         self.check_stopped()?;
         match fetch_mask {
             None => fetch::write_all(self, &self.plan.schedule)?,

@@ -4,9 +4,11 @@
 //! mistakes. A restore that passes them still cannot harm protected files, because the planner skips each protected
 //! entry.
 
+pub mod audience;
 pub(super) mod inodes;
 pub(super) mod skip;
 pub mod trust;
+pub mod unsaved;
 
 use std::ffi::OsStr;
 use std::fs;

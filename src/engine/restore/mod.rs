@@ -10,6 +10,7 @@
 //!
 //! `plan` is the only way to write files at a target, and requires its guards: what must be protected
 //! (`guard`), and how far the snapshot's author is trusted (`trust`). `device` requires the same for a disk.
+//! `execute` requires a `Clearance` for the contents that it overwrites.
 //!
 //! Prioritisation, drills and drill evidence belong to higher layers; printing belongs to `cli`.
 

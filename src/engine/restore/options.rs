@@ -46,7 +46,7 @@ pub enum OverwriteMode {
 
 impl OverwriteMode {
     /// Whether any existing file may have to be kept.
-    pub(crate) fn may_keep(self) -> bool {
+    pub fn may_keep(self) -> bool {
         matches!(self, Self::Never | Self::IfNewer | Self::KeepBoth)
     }
 
@@ -59,7 +59,7 @@ impl OverwriteMode {
 /// How owners in the snapshot map to owners on this machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OwnerMode {
-    /// By name if the snapshot records one that exists here, otherwise by numeric id.
+    /// By name if the snapshot records one that exists here, otherwise by numeric id, unless another account has that.
     #[default]
     ByName,
     Numeric,

@@ -25,7 +25,6 @@ use std::path::PathBuf;
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
-use crate::base::time::Timestamp;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::cold::{self, ColdCounts, ColdPack};
 use crate::restore::error::RestoreError;
@@ -76,6 +75,8 @@ pub struct RestorePlan {
     pub(in crate::restore) unmatched_includes: Vec<String>,
     pub(in crate::restore) unmatched_excludes: Vec<String>,
     pub(in crate::restore) incomplete: IncompleteEntries,
+    /// The path in the snapshot that is restored to the target, and whether that is a single file.
+    subpath: (Vec<u8>, bool),
     warnings: Vec<String>,
     counts: PlanCounts,
 }
@@ -196,6 +197,7 @@ pub fn plan(
         unmatched_includes: draft.unmatched_includes,
         unmatched_excludes: draft.unmatched_excludes,
         incomplete,
+        subpath: (draft.subpath, draft.is_single_file),
         warnings,
         counts: PlanCounts::default(),
     };
@@ -282,13 +284,9 @@ impl RestorePlan {
         self.replaced().map(|number| self.items.path(number))
     }
 
-    /// The full paths of overwritten files that were modified later than the snapshot's versions.
-    pub fn overwritten_newer(&self) -> impl Iterator<Item = PathBuf> + '_ {
-        self.replaced().filter_map(|number| {
-            let path = path_of(at_target(&self.target, &self.items.path(number)));
-            let modified = path.symlink_metadata().and_then(|stat| stat.modified()).ok()?;
-            (Timestamp::from(modified) > self.items.get(number).mtime).then_some(path)
-        })
+    pub(in crate::restore) fn path_in_snapshot(&self, item: u32) -> Vec<u8> {
+        let (subpath, is_single_file) = &self.subpath;
+        if *is_single_file { subpath.clone() } else { [&subpath[..], &self.items.path(item)].concat() }
     }
 
     /// The full paths of entries deleted because they are not in the snapshot. A directory stands for its contents too.
@@ -296,7 +294,7 @@ impl RestorePlan {
         self.deletions.iter().map(|one| path_of(at_target(&self.target, &one.path(&self.items))))
     }
 
-    fn replaced(&self) -> impl Iterator<Item = u32> + '_ {
+    pub(in crate::restore) fn replaced(&self) -> impl Iterator<Item = u32> + '_ {
         let is_replaced = |number: &u32| {
             let item = self.items.get(*number);
             let differs = item.action == EntryAction::Update && item.kind != EntryKind::Dir;

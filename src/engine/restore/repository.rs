@@ -13,6 +13,7 @@ use crate::base::secret::Secret32;
 use crate::chunker::Chunker;
 use crate::index::rows::{ChunkLocation, PackRow};
 use crate::pack::reader::chunk_id;
+use crate::repo::open::Repository;
 use crate::repo::read::subtree::TreeChunks;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
@@ -61,6 +62,10 @@ impl<'a> RepositorySource<'a> {
             chunk_id_key: keyring.chunk_key(ChunkKind::Data).clone(),
             subtree: Mutex::default(),
         })
+    }
+
+    pub(in crate::restore) fn repository(&self) -> &Repository {
+        self.repository.repository()
     }
 
     /// Fails if the damage in `summary` is none, because `snapshot` was pruned during its restore.

@@ -9,7 +9,7 @@ use config::values::parse_snapshot;
 use context::Context;
 use context::container::own_host_or_warn;
 use context::exit::Failure;
-use context::selection::{FilterArgs, shares_source, warn_of_other_host};
+use context::selection::FilterArgs;
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
@@ -20,7 +20,6 @@ use engine::repo::hosts::info;
 use engine::repo::open::Repository;
 use engine::repo::read::damage;
 use engine::repo::snapshot;
-use engine::repo::snapshot::choose::name::SnapshotFilter;
 use engine::repo::snapshot::choose::{ChosenSnapshot, choose};
 use engine::repo::snapshot::{clock, listing};
 use engine::repo::validity::visible::Visibility;
@@ -365,7 +364,7 @@ fn plan_named(
 ) -> Result<Vec<GroupPlan>, Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut plans = Vec::new();
-    let filter = SnapshotFilter { machine: repository.machine_id(), ..SnapshotFilter::default() };
+    let filter = FilterArgs::default().preferring_this_machine(context, repository);
     // An unreadable snapshot can only be selected by its full id.
     let refuse_protected = |id: SnapshotId, name: String| {
         let refusal = Failure::usage(format!("snapshot {name} is protected"))
@@ -396,8 +395,6 @@ fn plan_named(
             }
             (Err(error), _) => return Err(error.into()),
         };
-        let has_same_source = |one: &snapshot::Snapshot| shares_source(one, &target);
-        warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &target, has_same_source)?;
         refuse_protected(target.id, target.id.short())?;
         let verdicts = vec![RetentionDecision { id: target.id, is_forgotten: true, reason: "named".into() }];
         let (job, host, sources) = (target.job.clone(), target.host.clone(), target.sources.clone());

@@ -176,6 +176,9 @@ pub struct FilesStep {
     pub exclude: Vec<String>,
     /// `never`, `if-changed` or `always`.
     pub overwrite: String,
+    /// Whether the plan file sets `overwrite`, and so consents to the loss of contents that no snapshot has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_overwrite: bool,
     /// Whether to delete files that are not in the snapshot.
     pub delete: bool,
     /// `by-name`, `numeric` or `none`.

@@ -58,8 +58,8 @@ pub enum PlanError {
     Refused { disk: String, why: String },
     #[error("overwriting {disk} was not confirmed")]
     Unconfirmed { disk: String, image: Option<String> },
-    #[error("changing the running system of {machine} was not confirmed")]
-    UnconfirmedSystem { machine: String },
+    #[error("changing the running system of {machine} was not confirmed:\n  {}", changes.join("\n  "))]
+    UnconfirmedSystem { machine: String, changes: Vec<String> },
     #[error("the sandbox {what}")]
     Sandbox { what: String },
     #[error("the plan has no step, component or group {name:?}")]

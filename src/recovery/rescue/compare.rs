@@ -23,6 +23,7 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::live_servers::{LiveServer, ServerFamily};
 use engine::repo::tree::lookup::{self, LookupError, ResolvedPath};
 use engine::repo::tree::{ChunkList, EntryKind, TreeEntry, decode_directory};
+use engine::restore::guard::audience::Audiences;
 use engine::restore::guard::trust::{
     STRIPPED_REASON, WithheldFeatures, WithholdReason, has_privileges, without_privileges,
 };
@@ -272,7 +273,8 @@ impl TreeComparer<'_> {
     ) -> Result<Vec<DirToCompare>, BrowseError> {
         let actual_entries = children(target_dir, self.browse_context);
         let mut subdirs = Vec::new();
-        for entry in entries {
+        let (dir_path, mut audiences) = (path, None);
+        for mut entry in entries {
             let path = joined(path, &entry.name);
             if self.is_excluded(&path, &entry) {
                 continue;
@@ -289,6 +291,10 @@ impl TreeComparer<'_> {
             let actual = actual_entries
                 .binary_search_by(|other| other.name.cmp(&entry.name))
                 .map(|at| &actual_entries[at]);
+            if actual.is_ok_and(|found| found.mode != entry.mode) {
+                let audiences = audiences.get_or_insert_with(|| self.audiences(dir_path, target_dir));
+                audiences.confine(&mut entry, &self.restored_tree.owners);
+            }
             let mismatches = match actual {
                 Err(_) => vec!["it is missing"],
                 Ok(found) if self.restored_tree.withheld_features.privileges.is_withheld() => {
@@ -326,6 +332,17 @@ impl TreeComparer<'_> {
             }
         }
         Ok(subdirs)
+    }
+
+    /// Who could reach the entries of the directory `path`, and who can in `target_dir`. A restore closes entries by this.
+    fn audiences(&self, path: &[u8], target_dir: &DirHandle) -> Audiences {
+        let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').skip(1).collect();
+        let read = |list: &ChunkList| self.browse_context.read_tree(path, list);
+        let places = root_of(self.restored_tree.snapshot).ok().zip(target_dir.real_path());
+        let found = places.and_then(|(root, place)| {
+            Audiences::of((&root, &names[..]), &place, &self.restored_tree.owners, read).ok()
+        });
+        found.unwrap_or_default()
     }
 
     /// True if the entry was not restored because it was not selected.

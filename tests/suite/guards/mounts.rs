@@ -36,7 +36,7 @@ fn a_mounted_file_on_a_full_disk_keeps_its_contents() {
         "mkdir -p source full t; head -c 400k /dev/urandom > source/big; $LB backup source
         mount -t tmpfs -o size=300k none full; head -c 200k /dev/urandom > before; cp before full/big
         touch t/big; mount --bind full/big t/big
-        ends 1 -t t; cmp before t/big
-        mount -o remount,size=500k full; ends 0 -t t; cmp source/big t/big",
+        ends 1 -t t --yes; cmp before t/big
+        mount -o remount,size=500k full; ends 0 -t t --yes; cmp source/big t/big",
     );
 }

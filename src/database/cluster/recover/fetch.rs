@@ -15,6 +15,7 @@ use engine::repo::wal::base;
 use engine::repo::wal::control::ControlFile;
 use engine::repo::wal::name::WalFile;
 use engine::restore::execute::execute;
+use engine::restore::guard::unsaved::Clearance;
 use engine::restore::options::{OverwriteMode, OwnerMode, RestoreOptions, literal_pattern};
 use engine::restore::plan::plan;
 use engine::restore::repository::{RepositorySource, origin_of};
@@ -355,7 +356,9 @@ fn restore(
         ..origin_of(context.snapshot)?
     };
     let planned = plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
-    let summary = execute(&source, &planned, &options, reading.monitor, reading.interrupt)?;
+    // `target::checks` has settled what may happen to a cluster in this directory.
+    let summary =
+        execute(&source, &planned, &options, &Clearance::by_consent(), reading.monitor, reading.interrupt)?;
     let first_failure = summary.failed.iter().chain(&summary.refusals).next();
     match first_failure.zip(summary.kind()) {
         Some((first, kind)) => {

@@ -196,12 +196,13 @@ impl SnapshotList {
             filter.matches_host(host)
                 && name.host.as_ref().is_none_or(|wanted| name::host_matches(wanted, host))
         };
-        let is_candidate = |snapshot: &&Snapshot| {
-            let is_job = name.job.is_none() || snapshot.job == name.job;
-            let is_machine = name.host.as_ref().is_none_or(|wanted| name::machine_matches(wanted, snapshot));
-            is_machine && is_job && filter.matches(snapshot)
-        };
+        let is_candidate = |snapshot: &&Snapshot| name.admits(snapshot) && filter.matches(snapshot);
         let mut candidates: Vec<&Snapshot> = self.snapshots.iter().filter(is_candidate).collect();
+        let names_host = name.host.is_some() || !filter.hosts.is_empty();
+        let is_own_host = !names_host
+            && !matches!(name.base, SnapshotSelector::Id(_))
+            && candidates.iter().any(|snapshot| filter.is_own(snapshot));
+        let has_other_hosts = is_own_host && candidates.extract_if(.., |one| !filter.is_own(one)).count() > 0;
         let other_machine_newest = match (&name.base, &filter.machine, &name.host) {
             (SnapshotSelector::Latest | SnapshotSelector::Time(_), Some(machine), None) => {
                 retain_own_machine(&mut candidates, machine)
@@ -244,6 +245,7 @@ impl SnapshotList {
         let snapshot = step_back(&candidates, found, name, series_of)?;
         let series: BTreeSet<String> = candidates.iter().map(|snapshot| series(snapshot)).collect();
         let note = (series.len() > 1
+            || has_other_hosts
             || snapshot.twin.is_some()
             || other_machine_newest.is_some()
             || matches!(name.base, SnapshotSelector::Time(_)))
@@ -258,7 +260,7 @@ impl SnapshotList {
             .then(|| future_date_warning(&candidates, found, &misdated, now))
             .flatten()
             .or(date_warning);
-        let host = (name.host.is_some() || !filter.hosts.is_empty()).then_some(&snapshot.host);
+        let host = names_host.then_some(&snapshot.host);
         let damage = self.damage_warning(matches_host).or_else(|| {
             self.missing_warning(host, name.base == SnapshotSelector::Latest && name.steps_back == 0)
         });
@@ -376,10 +378,7 @@ pub fn choose(
 ) -> Result<ChosenSnapshot, SnapshotError> {
     match &name.base {
         SnapshotSelector::Id(digits)
-            if name.steps_back == 0
-                && name.host.is_none()
-                && name.job.is_none()
-                && SnapshotFilter { machine: None, ..filter.clone() } == SnapshotFilter::default() =>
+            if name.steps_back == 0 && name.host.is_none() && name.job.is_none() && !filter.narrows() =>
         {
             let (snapshot, damage) = listing::find_despite_damage(client, keyring, digits)?;
             Ok(ChosenSnapshot {

@@ -12,15 +12,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::base::ids::ChunkId;
-use crate::base::limits;
 use crate::chunker::Chunker;
 use crate::repo::tree::EntryKind;
 use crate::restore::execute::content::segments;
 use crate::restore::execute::run::{PartialFile, RestoreRun, WriteMode};
-use crate::restore::execute::verify::has_chunk;
+use crate::restore::execute::verify::{has_chunk, has_holes};
+use crate::restore::guard::unsaved::Clearance;
 use crate::restore::plan::items::{EntryAction, Hole, Placement, PlanItem};
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::meta::sparse;
 use crate::sys::parallel;
 use crate::sys::process;
 use crate::sys::stat::Stat;
@@ -38,7 +37,7 @@ pub(crate) type FetchMask = Option<Vec<AtomicBool>>;
 
 impl RestoreRun<'_> {
     /// Compares all files to be updated; returns the placements that must be fetched.
-    pub(crate) fn compare(&self) -> FetchMask {
+    pub(crate) fn compare(&self, clearance: &Clearance) -> FetchMask {
         let items = &self.plan.items;
         let is_update = |number: &u32| {
             let item = items.get(*number);
@@ -52,13 +51,15 @@ impl RestoreRun<'_> {
         let changes = |placement: &Placement| items.get(placement.item).changes_contents();
         let fetch_mask: Vec<AtomicBool> =
             items.placements().iter().map(|placement| AtomicBool::new(changes(placement))).collect();
-        self.find_unmoved(&updates, &fetch_mask);
+        let unread: Vec<u32> =
+            updates.iter().copied().filter(|item| !clearance.is_identical(*item)).collect();
+        self.find_unmoved(&unread, &fetch_mask);
         let init_worker = || self.dirs();
         parallel::for_each(self.workers, updates.len(), 1, init_worker, |dirs, at| {
             let number = updates[at];
             let compared = dirs
                 .get(items.get(number).parent)
-                .and_then(|dir| self.compare_file(&dir, number, &fetch_mask));
+                .and_then(|dir| self.compare_file(&dir, number, clearance.is_identical(number), &fetch_mask));
             if let Err(error) = compared {
                 self.fail(number, &error);
                 if let Ok(dir) = dirs.get(items.get(number).parent) {
@@ -100,7 +101,14 @@ impl RestoreRun<'_> {
         });
     }
 
-    fn compare_file(&self, dir: &TargetDir, item_number: u32, fetch_mask: &[AtomicBool]) -> SysResult<()> {
+    /// `is_identical` spares reading a file that is known to have the right contents.
+    fn compare_file(
+        &self,
+        dir: &TargetDir,
+        item_number: u32,
+        is_identical: bool,
+        fetch_mask: &[AtomicBool],
+    ) -> SysResult<()> {
         let items = &self.plan.items;
         let (item, name) = (items.get(item_number), items.name(item_number));
         let (first, placements) = items.placements_of(item_number);
@@ -115,7 +123,9 @@ impl RestoreRun<'_> {
         };
         let mut reader = OldFileReader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
         let is_unmoved = |(placement, is_wanted): (&Placement, &AtomicBool)| {
-            if is_large(item) {
+            if is_identical {
+                true
+            } else if is_large(item) {
                 !is_wanted.swap(true, Ordering::Relaxed)
             } else {
                 reader.is_in_place(placement, holes)
@@ -256,15 +266,6 @@ enum ChunkMatch {
     SameOffset,
     /// At another offset.
     Moved(u64),
-}
-
-/// Whether `expected` is empty or matches the holes in `file`, which proves that those ranges are zeros.
-pub(crate) fn has_holes(file: &File, stat: &Stat, expected: &[Hole]) -> bool {
-    if expected.is_empty() {
-        return true;
-    }
-    let actual = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX);
-    actual.is_ok_and(|found| found.into_iter().eq(expected.iter().map(|hole| (hole.offset, hole.len))))
 }
 
 /// True if the file is a running executable, which cannot be written to but can be replaced.

@@ -5,14 +5,17 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::repo::tree::EntryKind;
+use crate::base::limits;
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::execute::content::segments;
 use crate::restore::execute::dirs::DirCache;
 use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::items::{EntryAction, Hole, Placement};
 use crate::restore::source::RestoreSource;
 use crate::sys::error::SysResult;
+use crate::sys::meta::sparse;
 use crate::sys::parallel;
+use crate::sys::stat::Stat;
 
 /// Chunks that a worker takes at once.
 const WORKER_BATCH_SIZE: usize = 32;
@@ -96,6 +99,37 @@ impl RestoreRun<'_> {
         let holes = items.holes(placement.item);
         Ok(has_chunk(self.source, file, placement, holes, &mut state.buffer))
     }
+}
+
+/// Whether `file` has the contents of `entry`; `None` if the chunks of `entry` are unknown.
+pub(crate) fn has_contents(
+    source: &dyn RestoreSource,
+    (file, stat): (&File, &Stat),
+    entry: &TreeEntry,
+) -> Option<bool> {
+    let holes = Hole::list_of(entry);
+    if entry.kind != EntryKind::File || entry.size != stat.size || !has_holes(file, stat, &holes) {
+        return Some(false);
+    }
+    let (mut content_offset, mut buffer) = (0, Vec::new());
+    for id in source.resolve(&entry.chunks).ok()? {
+        let len = source.locate(&id).ok()?.len.min(limits::CHUNK_MAX_BYTES as u32);
+        let placement = Placement { id, block: 0, offset: 0, len, item: 0, content_offset };
+        if !has_chunk(source, file, &placement, &holes, &mut buffer) {
+            return Some(false);
+        }
+        content_offset += u64::from(len);
+    }
+    Some(content_offset == entry.content_bytes())
+}
+
+/// Whether `expected` is empty or matches the holes in `file`, which proves that those ranges are zeros.
+pub(crate) fn has_holes(file: &File, stat: &Stat, expected: &[Hole]) -> bool {
+    if expected.is_empty() {
+        return true;
+    }
+    let actual = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX);
+    actual.is_ok_and(|found| found.into_iter().eq(expected.iter().map(|hole| (hole.offset, hole.len))))
 }
 
 /// True if `file` has the chunk of `placement` at its position; `buffer` contains what was read.

@@ -1,10 +1,10 @@
 //! Leaves protected files and directories alone, wherever the walk meets them at the target.
 
-use std::io::Read as _;
 use std::path::PathBuf;
 
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::restore::execute::verify::has_contents;
 use crate::restore::guard::inodes::ProtectedKind;
 use crate::restore::options::OverwriteMode;
 use crate::restore::plan::items::EntryAction;
@@ -51,17 +51,7 @@ impl RestorePlanner<'_> {
     pub(in crate::restore) fn has_same_contents(&self, frame: &PlanFrame, entry: &TreeEntry) -> Option<bool> {
         let dir = self.open(frame.existing.as_ref()).ok()??;
         let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
-        if entry.kind != EntryKind::File || entry.size != stat.size || entry.content_bytes() != stat.size {
-            return Some(false);
-        }
-        for id in self.source.resolve(&entry.chunks).ok()? {
-            let (len, mut chunk) = (self.source.locate(&id).ok()?.len, Vec::new());
-            (&file).take(u64::from(len)).read_to_end(&mut chunk).ok()?;
-            if self.source.chunk_id(&chunk) != id {
-                return Some(false);
-            }
-        }
-        Some(true)
+        has_contents(self.source, (&file, &stat), entry)
     }
 
     /// Refuses the directory `entry` if a link at the target leads from it to `destination` in a repository.

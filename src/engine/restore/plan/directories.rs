@@ -123,6 +123,7 @@ impl RestorePlanner<'_> {
             is_prefetched,
             scope,
             path_len: self.current_path.len(),
+            audiences: parent.audiences,
         };
         self.record_unread(&frame, &entries, &omitted);
         let may_delete = !is_ancestor && entry.fault.is_none();

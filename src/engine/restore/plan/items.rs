@@ -73,6 +73,8 @@ pub(crate) struct PlanItem {
     pub keeps_links: bool,
     /// Whether the directory at the target may be on a different file system from its parent.
     pub begins_file_system: bool,
+    /// True if nothing has written to the existing file since it was saved or restored. If it differs, it has rotted.
+    pub was_saved: bool,
 }
 
 impl PlanItem {
@@ -104,6 +106,19 @@ pub(crate) struct Hole {
     pub content_offset: u64,
     pub offset: u64,
     pub len: u64,
+}
+
+impl Hole {
+    pub(crate) fn list_of(entry: &TreeEntry) -> Vec<Self> {
+        let mut hole_bytes_before = 0;
+        // Checked when decoding: holes are ascending, separate and within the size.
+        let hole = |&(offset, len): &(u64, u64)| {
+            let content_offset = offset.saturating_sub(hole_bytes_before);
+            hole_bytes_before += len;
+            Self { content_offset, offset, len }
+        };
+        entry.holes.iter().map(hole).collect()
+    }
 }
 
 /// Owner and group as recorded in the snapshot.
@@ -293,6 +308,7 @@ impl PlanItems {
             needs_chmod: false,
             keeps_links: false,
             begins_file_system: false,
+            was_saved: false,
         });
         self.names.extend_from_slice(&entry.name);
         self.push_extra(number, entry);
@@ -316,16 +332,7 @@ impl PlanItems {
         extra.device = entry.device;
         extra.xattrs = xattrs;
         extra.flags = entry.flags;
-        let mut hole_bytes_before = 0;
-        for (offset, len) in &entry.holes {
-            // Checked when decoding: holes are ascending, separate and within the size.
-            extra.holes.push(Hole {
-                content_offset: offset.saturating_sub(hole_bytes_before),
-                offset: *offset,
-                len: *len,
-            });
-            hole_bytes_before += len;
-        }
+        extra.holes = Hole::list_of(entry);
         extra.atime = entry.atime;
     }
 

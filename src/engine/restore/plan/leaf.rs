@@ -95,11 +95,17 @@ impl RestorePlanner<'_> {
         {
             self.hard_linked.push(HardLinkedFile { item, identity, stat });
         }
-        self.plan_contents(item, entry, frame, dir.zip(existing).filter(|_| !is_saved))
+        self.draft.items.get_mut(item).was_saved = is_saved;
+        self.plan_contents(item, entry, frame, dir.zip(existing))
     }
 
-    /// Places the chunks of a file that must be written, or compared with the `existing` file, which is
-    /// given unless it is known to be the one that was saved.
+    /// True if the current file was asked for by its own path or by a pattern, and not as part of a directory. It is then
+    /// always read: somebody may have found it damaged.
+    fn is_named_singly(&self, frame: &PlanFrame) -> bool {
+        self.draft.is_single_file || !frame.selected || self.paths.binary_search(&self.current_path).is_ok()
+    }
+
+    /// Places the chunks of a file that must be written, or compared with the `existing` file.
     fn plan_contents(
         &mut self,
         item: u32,
@@ -113,10 +119,14 @@ impl RestorePlanner<'_> {
         match (action, existing) {
             _ if entry.kind != EntryKind::File => Ok(()),
             (EntryAction::Create | EntryAction::Update, _) => self.place_contents(item, entry),
-            (EntryAction::Unchanged | EntryAction::Metadata, Some((dir, stat)))
-                if fingerprint
-                    .is_some_and(|fingerprint| !self.is_restored(fingerprint, frame, dir, &stat)) =>
-            {
+            (EntryAction::Unchanged | EntryAction::Metadata, Some((dir, stat))) => {
+                let Some(fingerprint) = fingerprint else { return Ok(()) };
+                let was_saved =
+                    self.draft.items.get(item).was_saved || self.is_restored(fingerprint, frame, dir, &stat);
+                self.draft.items.get_mut(item).was_saved = was_saved;
+                if was_saved && !self.is_named_singly(frame) {
+                    return Ok(());
+                }
                 self.place_contents(item, entry)?;
                 if self.draft.items.get(item).action == action {
                     self.queue_comparison(item, dir.clone())

@@ -81,19 +81,41 @@ impl OwnerResolver {
     /// different user than before.
     pub(crate) fn keeps_setid(&self, owner: &EntryOwner, mode12: u32) -> bool {
         // Called for every entry, so the common case must avoid a system call.
-        self.restores_owners()
-            || ((mode12 & 0o4000 == 0 || process::uid_and_gid().0 == owner.uid)
-                && (mode12 & 0o2000 == 0 || process::uid_and_gid().1 == owner.gid))
+        if self.restores_owners() {
+            return mode12 & 0o6000 == 0 || self.displacement(owner).is_none();
+        }
+        (mode12 & 0o4000 == 0 || process::uid_and_gid().0 == owner.uid)
+            && (mode12 & 0o2000 == 0 || process::uid_and_gid().1 == owner.gid)
     }
 
-    /// The local uid and gid for files of `owner`.
+    /// The local uid and gid for files of `owner`. A name that is missing here keeps its number, unless another account
+    /// has that: then root takes its place.
     pub fn resolve(&self, owner: &EntryOwner) -> ResolvedOwner {
         if !self.restores_owners() {
             return (None, None);
         }
-        let uid = self.local_id(AclAccount::User(owner.uid), owner.user.as_deref());
-        let gid = self.local_id(AclAccount::Group(owner.gid), owner.group.as_deref());
-        (Some(uid.unwrap_or(owner.uid)), Some(gid.unwrap_or(owner.gid)))
+        let [uid, gid] = accounts_of(owner).map(|(account, name)| {
+            let (AclAccount::User(number) | AclAccount::Group(number)) = account;
+            let fallback = || if self.other_holder(account, name).is_some() { 0 } else { number };
+            self.local_id(account, name).unwrap_or_else(fallback)
+        });
+        (Some(uid), Some(gid))
+    }
+
+    /// Why root takes the place of the user or group of `owner`, if it does.
+    pub(crate) fn displacement(&self, owner: &EntryOwner) -> Option<String> {
+        let mut accounts = accounts_of(owner).into_iter().filter(|_| self.restores_owners());
+        accounts.find_map(|(account, name)| self.describe_conflict(account, name, "its files belong to root"))
+    }
+
+    /// Says that this machine lacks `name`, and what follows from that, if another account has its number.
+    fn describe_conflict(&self, account: AclAccount, name: Option<&str>, effect: &str) -> Option<String> {
+        let (other, name) = (self.other_holder(account, name)?, escape::text(name?));
+        let kind = if matches!(account, AclAccount::User(_)) { "user" } else { "group" };
+        Some(format!(
+            "there is no {kind} {name} here, and {other} has its number, so {effect}; create it or use --map-{kind}, and \
+             restore again"
+        ))
     }
 
     /// The id that the policy or the `name` gives to `account`; `None` if only its number is left to go by.
@@ -146,29 +168,12 @@ impl OwnerResolver {
         self.acl_mapping(&entry.acl_names).apply(&entry.xattrs).as_ref().unwrap_or(&entry.xattrs) == actual
     }
 
-    /// A warning for each account that this machine lacks, and whose number is another account's.
+    /// A warning for each account whose ACL entries are left out, and for each owner without a name that has one here.
     pub(crate) fn warnings(&self, owners: &[EntryOwner], acl_names: &AclNames) -> BTreeSet<String> {
-        let named = owners.iter().filter(|_| self.restores_owners()).flat_map(|owner| {
-            [(AclAccount::User(owner.uid), &owner.user), (AclAccount::Group(owner.gid), &owner.group)]
+        let of_acls = acl_names.iter().filter_map(|(account, name)| {
+            self.describe_conflict(*account, name.as_deref(), "its ACL entries are left out")
         });
-        let warning = |(account, name): (AclAccount, &Option<String>), is_owner: bool| {
-            let (other, name) = (self.other_holder(account, name.as_deref())?, escape::text(name.as_ref()?));
-            let kind = if matches!(account, AclAccount::User(_)) { "user" } else { "group" };
-            let effect = if is_owner {
-                format!("its files now belong to {other}, who has its number")
-            } else {
-                format!("its ACL entries are left out, because {other} has its number")
-            };
-            Some(format!(
-                "there is no {kind} {name} here, so {effect}; create it or use --map-{kind}, and restore again"
-            ))
-        };
-        let of_acls = acl_names.iter().filter_map(|(account, name)| warning((*account, name), false));
-        named
-            .filter_map(|owner| warning(owner, true))
-            .chain(of_acls)
-            .chain(self.nameless_warnings(owners))
-            .collect()
+        of_acls.chain(self.nameless_warnings(owners)).collect()
     }
 
     /// A warning for each number of a deleted account that a person has here. An import may have no names at all.
@@ -192,6 +197,13 @@ impl OwnerResolver {
     pub(crate) fn resolve_all(&self, owners: &[EntryOwner]) -> Arc<[ResolvedOwner]> {
         owners.iter().map(|owner| self.resolve(owner)).collect()
     }
+}
+
+fn accounts_of(owner: &EntryOwner) -> [(AclAccount, Option<&str>); 2] {
+    [
+        (AclAccount::User(owner.uid), owner.user.as_deref()),
+        (AclAccount::Group(owner.gid), owner.group.as_deref()),
+    ]
 }
 
 /// Whether the directory `path` of the snapshot is an installed system with its own accounts, like `/` of a
@@ -272,8 +284,19 @@ mod tests {
             assert_eq!(restored_acl(&resolver(mode, table), uid, user), expected, "{mode:?} {uid} {user:?}");
         }
         let names = vec![(AclAccount::User(0), Some("nobody here".to_owned()))];
-        let warnings = resolver(OwnerMode::ByName, &[]).warnings(&[owner(0, Some("nobody here"))], &names);
-        assert!(warnings.len() == 2 && warnings.iter().all(|text| text.contains("root")), "{warnings:?}");
+        let warnings = resolver(OwnerMode::ByName, &[]).warnings(&[], &names);
+        assert!(warnings.len() == 1 && warnings.iter().all(|text| text.contains("root")), "{warnings:?}");
+    }
+
+    #[test]
+    fn a_missing_owner_never_passes_to_the_account_with_its_number() {
+        let (by_name, missing) = (resolver(OwnerMode::ByName, &[]), owner(1, Some("nobody here")));
+        let holder = by_name.names.user_name(1).unwrap();
+        assert_eq!(by_name.resolve(&missing).0, Some(0));
+        assert!(by_name.displacement(&missing).unwrap().contains(&*holder));
+        assert!(!by_name.keeps_setid(&missing, 0o4755));
+        assert_eq!(resolver(OwnerMode::Numeric, &[]).resolve(&missing).0, Some(1));
+        assert_eq!(resolver(OwnerMode::ByName, &[("nobody here", "1")]).resolve(&missing).0, Some(1));
     }
 
     #[test]

@@ -7,13 +7,16 @@
 use std::ops::Bound;
 
 use crate::repo::tree::lookup::{LookupCache, LookupError, ResolvedPath, look_up};
-use crate::repo::tree::{EntryKind, OmittedEntries, TreeEntry};
+use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::restore::guard::audience::Audiences;
 use crate::restore::plan::case_folding;
 use crate::restore::plan::items::ROOT;
 use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::walk::{DirAccess, DirScope, PlanFrame, RestorePlanner};
 use crate::sys::error::show_path;
+use crate::sys::exact_path::path_of;
+use crate::sys::file::absolute;
 
 impl RestorePlanner<'_> {
     /// Creates the first frame.
@@ -49,6 +52,11 @@ impl RestorePlanner<'_> {
             // A single file is restored into the target itself, under its own name.
             self.prefix.truncate(self.prefix.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
         }
+        (self.draft.subpath, self.draft.is_single_file) = (resolved.path(), tree.is_none());
+        let original_place = path_of([&self.prefix[..], b"/"].concat());
+        self.is_in_place = self.options.target.canonicalize().is_ok_and(|target| target == original_place);
+        let mut root_entry = resolved.entry.clone().filter(|_| tree.is_some());
+        let audiences = self.audiences_at_start(&resolved.names, root_entry.as_mut())?;
         // Without explicit paths, everything is requested.
         let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
         let is_in_source = self.is_source_or_below(&self.prefix);
@@ -78,8 +86,9 @@ impl RestorePlanner<'_> {
             scope,
             boundary: None,
             path_len: 0,
+            audiences,
         };
-        self.draft.root = resolved.entry.filter(|_| tree.is_some());
+        self.draft.root = root_entry;
         let fault = self.draft.root.clone().filter(|entry| entry.fault.is_some());
         fault.iter().for_each(|entry| self.record_fault(entry));
         self.record_unread(&frame, &entries, &omitted);
@@ -87,6 +96,31 @@ impl RestorePlanner<'_> {
             self.plan_deletions(&frame, &entries, &omitted)?;
         }
         Ok(PlanFrame { entries, ..frame })
+    }
+
+    /// The audiences inside the target. `directory` is the entry at the requested path `names`, unless that is the root or
+    /// a single file. It is confined if it becomes a new target.
+    fn audiences_at_start(
+        &mut self,
+        names: &[Vec<u8>],
+        directory: Option<&mut TreeEntry>,
+    ) -> Result<Audiences, RestoreError> {
+        let (root, target, read) =
+            (&self.origin.root, &self.options.target, |list: &ChunkList| self.source.tree(list));
+        let above = &names[..names.len().saturating_sub(1)];
+        let is_new = self.root.is_none() || self.previous_journal.is_some_and(|past| past.made_target);
+        match directory {
+            Some(directory) if is_new => {
+                let parent = absolute(target);
+                let outside =
+                    Audiences::of((root, above), parent.parent().unwrap_or(target), &self.resolver, read)?;
+                let saved_mode = directory.mode;
+                self.draft.confined_count += u64::from(outside.confine(directory, &self.resolver));
+                Ok(outside.inside((directory, saved_mode), None, &self.resolver))
+            }
+            Some(_) => Ok(Audiences::of((root, names), target, &self.resolver, read)?),
+            None => Ok(Audiences::of((root, above), target, &self.resolver, read)?),
+        }
     }
 
     pub(in crate::restore) fn find(&self, path: &[u8]) -> Result<ResolvedPath, RestoreError> {

@@ -13,11 +13,14 @@ use crate::filter::{DirFilter, Filter};
 use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::restore::guard::audience::Audiences;
 use crate::restore::guard::inodes::ProtectedInodes;
 use crate::restore::guard::trust::{REMOVED_KEY_WARNING, WithheldFeatures};
 use crate::restore::options::OverwriteMode;
 use crate::restore::options::{FileSample, RestoreOptions};
-use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItems, ROOT, is_device};
+use crate::restore::plan::items::{
+    CaseRename, Deletion, EntryAction, EntryOwner, PlanItems, ROOT, is_device,
+};
 use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::owners::OwnerResolver;
 use crate::restore::plan::schedule::BlockRef;
@@ -33,6 +36,7 @@ use crate::sys::path::SharedPath;
 use crate::sys::process;
 use crate::sys::spill_vec::SpillVec;
 use crate::sys::stat::Stat;
+use crate::text::format::pluralize;
 
 /// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
@@ -73,6 +77,12 @@ pub(crate) struct RestoreDraft {
     pub stripped_count: u64,
     /// The entry of the directory that becomes the target, if a path was requested.
     pub root: Option<TreeEntry>,
+    /// The requested path in the snapshot, with links resolved; empty for its root.
+    pub subpath: Vec<u8>,
+    /// True if that path is no directory.
+    pub is_single_file: bool,
+    /// Number of entries that lose permissions, because the directories that protected them are not restored.
+    pub confined_count: u64,
 }
 
 /// An existing directory at the target.
@@ -133,6 +143,7 @@ pub(in crate::restore) struct PlanFrame {
     /// Names that the target cannot distinguish from those of earlier entries.
     pub collisions: HashSet<Vec<u8>>,
     pub path_len: usize,
+    pub audiences: Audiences,
 }
 
 pub(crate) struct RestorePlanner<'a> {
@@ -169,6 +180,8 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) paths: Vec<Vec<u8>>,
     /// The path in the snapshot that becomes the target, with links resolved.
     pub(in crate::restore) prefix: Vec<u8>,
+    /// True if that is the target's own path.
+    pub(in crate::restore) is_in_place: bool,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) current_path: Vec<u8>,
 }
@@ -210,6 +223,7 @@ impl<'a> RestorePlanner<'a> {
             boundaries: Vec::new(),
             paths: Vec::new(),
             prefix: Vec::new(),
+            is_in_place: false,
             current_path: Vec::new(),
         })
     }
@@ -242,6 +256,7 @@ impl<'a> RestorePlanner<'a> {
         self.skip_orphaned_logs();
         self.keep_links();
         self.record_missing();
+        self.record_displaced_owners();
         self.draft.unmatched_includes = self.patterns.unmatched_includes();
         self.draft.unmatched_excludes = self.patterns.unmatched_excludes();
         if self.draft.root.is_none() && self.draft.items.list().iter().all(|item| item.is_ancestor) {
@@ -255,7 +270,37 @@ impl<'a> RestorePlanner<'a> {
         Ok(self.draft)
     }
 
+    /// Names the first entry of each owner that cannot be restored, because another account has its number.
+    fn record_displaced_owners(&mut self) {
+        let RestoreDraft { items, incomplete, root, .. } = &mut self.draft;
+        let root_owner = root.as_ref().filter(|_| self.root.is_none()).map(EntryOwner::of);
+        let mut reasons = BTreeSet::new();
+        let owners = items.owners().iter().zip(0..).map(|(owner, number)| (owner, Some(number)));
+        for (owner, number) in root_owner.iter().map(|owner| (owner, None)).chain(owners) {
+            let Some(reason) = self.resolver.displacement(owner).filter(|reason| !reasons.contains(reason))
+            else {
+                continue;
+            };
+            let is_restored = |item: &u32| {
+                let action = items.get(*item).action;
+                Some(items.owner_number(*item)) == number
+                    && matches!(action, EntryAction::Create | EntryAction::Update | EntryAction::Metadata)
+            };
+            let first = (0..items.len()).find(is_restored).map(|item| items.path(item));
+            if let Some(path) = first.or_else(|| number.is_none().then(Vec::new)) {
+                incomplete.add(&path, reason.clone());
+                reasons.insert(reason);
+            }
+        }
+    }
+
     fn add_warnings(&mut self) {
+        if self.draft.confined_count > 0 {
+            self.draft.warnings.push(format!(
+                "{} closed to other accounts: a private directory above was the protection, and is not restored",
+                pluralize(self.draft.confined_count, "entry is", "entries are")
+            ));
+        }
         self.draft
             .warnings
             .extend(self.withheld.is_due_to_removed_key().then(|| REMOVED_KEY_WARNING.to_owned()));
@@ -334,8 +379,22 @@ impl<'a> RestorePlanner<'a> {
         {
             return Ok(None);
         }
+        let (saved_mode, selected) = (entry.mode, verdict == SelectionMatch::Selected);
+        let is_left_alone = is_dir && (scope.is_ancestor || !selected) && existing.is_some();
+        // An entry that is open at its own place has been opened on purpose.
+        let is_open = |stat: &Stat| stat.mode12 & 0o007 != 0 && self.is_in_place;
+        if !is_left_alone && !existing.as_ref().is_some_and(is_open) {
+            self.draft.confined_count += u64::from(frame.audiences.confine(&mut entry, &self.resolver));
+        }
         if is_dir {
-            return self.plan_dir(&entry, frames, existing, (scope, verdict == SelectionMatch::Selected));
+            let inner = self.plan_dir(&entry, frames, existing, (scope, selected))?;
+            return Ok(inner.map(|inner| {
+                let kept = inner.stat.as_ref().filter(|_| is_left_alone).map(|stat| (stat.mode12, stat.gid));
+                PlanFrame {
+                    audiences: frame.audiences.inside((&entry, saved_mode), kept, &self.resolver),
+                    ..inner
+                }
+            }));
         }
         self.plan_leaf(frame, &entry, dir.as_ref(), existing.clone(), scope.is_ancestor)?;
         if let Some(dir) =

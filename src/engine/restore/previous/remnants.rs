@@ -3,14 +3,18 @@
 //! The journal lists only finished files, because recording each new file first would slow every restore.
 //! An unfinished file is recognised by its contents instead: each byte is either the snapshot's or zero.
 
+use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
+use crate::base::ids::ChunkId;
 use crate::base::limits;
+use crate::base::monitor::Interrupt;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::execute::content::segments;
 use crate::restore::options::OverwriteMode;
 use crate::restore::plan::items::{EntryAction, Hole};
 use crate::restore::plan::walk::RestorePlanner;
+use crate::restore::source::RestoreSource;
 use crate::sys::dir::DirHandle;
 use crate::sys::meta::sparse;
 use crate::sys::stat::Stat;
@@ -62,7 +66,9 @@ impl RestorePlanner<'_> {
         }
         // A restore keeps each file private until the contents are complete.
         let is_private = stat.mode12 & 0o077 == 0;
-        if self.has_only_snapshot_data(item, entry, dir)? {
+        let (file, opened) = dir.open_regular_child(&entry.name).ok()?;
+        let (ids, holes) = (self.source.resolve(&entry.chunks).ok()?, self.draft.items.holes(item));
+        if has_only_snapshot_data(self.source, (&file, &opened), ids, holes, self.interrupt)? {
             // A power failure may have shortened a finished file, but so may its user.
             let is_shortened = stat.size > 0
                 && self.previous_journal.is_some_and(|past| past.was_done_earlier(&self.current_path));
@@ -71,39 +77,41 @@ impl RestorePlanner<'_> {
             (!has_full_size || !is_private).then_some(false)
         }
     }
+}
 
-    /// Whether each byte of the existing file is zero or matches `entry`; `None` if either is unreadable.
-    fn has_only_snapshot_data(&self, item: u32, entry: &TreeEntry, dir: &DirHandle) -> Option<bool> {
-        let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
-        let holes = self.draft.items.holes(item);
-        let (mut content_offset, mut actual) = (0, Vec::new());
-        for id in self.source.resolve(&entry.chunks).ok()? {
-            let len = u64::from(self.source.locate(&id).ok()?.len);
-            if len > limits::CHUNK_MAX_BYTES as u64 || self.interrupt.is_set() {
-                return None;
-            }
-            actual.clear();
-            for (offset, len) in segments(holes, content_offset, len) {
-                let start = actual.len();
-                actual.resize(start + len.min(stat.size.saturating_sub(offset)) as usize, 0);
-                file.read_exact_at(&mut actual[start..], offset).ok()?;
-            }
-            content_offset += len;
-            if actual.iter().any(|byte| *byte != 0) && self.source.chunk_id(&actual) != id {
-                let expected = self.source.chunk(&id).ok()?;
-                if actual.iter().zip(&expected).any(|(found, wanted)| *found != 0 && found != wanted) {
-                    return Some(false);
-                }
+/// Whether each byte of `file` is zero or matches the chunks `ids`, laid out around `holes`; `None` if either is unreadable.
+pub(in crate::restore) fn has_only_snapshot_data(
+    source: &dyn RestoreSource,
+    (file, stat): (&File, &Stat),
+    ids: impl IntoIterator<Item = ChunkId>,
+    holes: &[Hole],
+    interrupt: &Interrupt,
+) -> Option<bool> {
+    let (mut content_offset, mut actual) = (0, Vec::new());
+    for id in ids {
+        let len = u64::from(source.locate(&id).ok()?.len);
+        if len > limits::CHUNK_MAX_BYTES as u64 || interrupt.is_set() {
+            return None;
+        }
+        actual.clear();
+        for (offset, len) in segments(holes, content_offset, len) {
+            let start = actual.len();
+            actual.resize(start + len.min(stat.size.saturating_sub(offset)) as usize, 0);
+            file.read_exact_at(&mut actual[start..], offset).ok()?;
+        }
+        content_offset += len;
+        if actual.iter().any(|byte| *byte != 0) && source.chunk_id(&actual) != id {
+            let expected = source.chunk(&id).ok()?;
+            if actual.iter().zip(&expected).any(|(found, wanted)| *found != 0 && found != wanted) {
+                return Some(false);
             }
         }
-        // The snapshot's holes must still be holes. Ranges that were not written yet add further ones.
-        let existing_holes =
-            sparse::holes(&file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).ok()?;
-        let is_empty = |hole: &Hole| {
-            let before =
-                &existing_holes[..existing_holes.partition_point(|(offset, _)| *offset <= hole.offset)];
-            before.last().is_some_and(|(offset, len)| offset + len >= hole.offset + hole.len)
-        };
-        (stat.size == 0 || holes.iter().all(is_empty)).then_some(true)
     }
+    // The snapshot's holes must still be holes. Ranges that were not written yet add further ones.
+    let existing_holes = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).ok()?;
+    let is_empty = |hole: &Hole| {
+        let before = &existing_holes[..existing_holes.partition_point(|(offset, _)| *offset <= hole.offset)];
+        before.last().is_some_and(|(offset, len)| offset + len >= hole.offset + hole.len)
+    };
+    (stat.size == 0 || holes.iter().all(is_empty)).then_some(true)
 }

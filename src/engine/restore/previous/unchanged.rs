@@ -1,7 +1,7 @@
 //! Decides whether a file whose size and modification time match the snapshot has its contents too.
 //!
 //! The contents are known to match if the file is the one that a backup saved (`sources::unchanged`) or that a restore
-//! wrote (`receipt`, `journal`). Every other file is compared.
+//! wrote (`receipt`, `journal`). Every other file is compared, and so is one that is named singly.
 //!
 //! These files are read during planning, so that the plan is accurate and no data is fetched or warmed up for
 //! files that already match.
@@ -11,8 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::base::monitor::MonitorEvent;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
-use crate::restore::execute::compare::has_holes;
-use crate::restore::execute::verify::has_chunk;
+use crate::restore::execute::verify::{has_chunk, has_holes};
 use crate::restore::options::OverwriteMode;
 use crate::restore::plan::items::EntryAction;
 use crate::restore::plan::walk::{PendingComparison, PlanFrame, RestorePlanner};

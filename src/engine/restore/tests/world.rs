@@ -22,6 +22,7 @@ use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
 use crate::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use crate::restore::guard::unsaved::Clearance;
 use crate::restore::guard::{RestoreGuards, UNPROTECTED};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
@@ -241,7 +242,7 @@ impl World {
     ) -> Result<RestoreSummary, RestoreError> {
         let interrupt = self.interrupt_after.as_ref().map(|(_, flag)| flag.clone()).unwrap_or_default();
         let plan = plan(self, origin, options, self.guards(), &NullMonitor, &interrupt)?;
-        execute(self, &plan, options, &NullMonitor, &interrupt)
+        execute(self, &plan, options, &Clearance::by_consent(), &NullMonitor, &interrupt)
     }
 
     /// Only plans.

@@ -10,6 +10,7 @@ use engine::browse::path::SnapPath;
 use engine::restore::error::RestoreError;
 use engine::restore::execute::execute;
 use engine::restore::guard::RestoreGuards;
+use engine::restore::guard::unsaved::Clearance;
 use engine::restore::options::literal_pattern;
 use engine::restore::plan::plan as plan_restore;
 use engine::restore::repository::{RepositorySource, origin_of};
@@ -30,7 +31,7 @@ use machine::container::recreate::ContainerTask;
 use crate::plan::apply::commands::{self, StepRunner};
 use crate::plan::apply::log::{Completion, RunEvent};
 use crate::plan::apply::shared::StepContext;
-use crate::plan::apply::{housekeeping, probes, rebuild_steps};
+use crate::plan::apply::{housekeeping, probes, rebuild_steps, unsaved};
 use crate::plan::artefact::{FilesStep, PlanStep, StepWork};
 use crate::plan::build::forecast::{timing_key, workload_of};
 use crate::plan::disks::ClaimedDisk;
@@ -424,7 +425,12 @@ impl StepContext<'_> {
         let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt);
         let planned = planned.map_err(restore_failure)?;
         let counts = *planned.counts();
-        let result = execute(&source, &planned, &options, context.monitor, context.interrupt);
+        let clearance = if self.is_confirmed || files.may_overwrite {
+            Clearance::by_consent()
+        } else {
+            unsaved::clear_if_saved(context, &source, &planned).map_err(restore_failure)?
+        };
+        let result = execute(&source, &planned, &options, &clearance, context.monitor, context.interrupt);
         let summary = result.map_err(restore_failure)?;
         source.ensure_not_pruned(&snapshot, &summary).map_err(restore_failure)?;
         ensure_complete(&summary)?;
@@ -480,6 +486,9 @@ fn ensure_no_orphans(plan: &str, step: &str) -> Result<(), StepError> {
 fn restore_failure(error: RestoreError) -> StepError {
     match error {
         RestoreError::Interrupted => StepError::Interrupted,
+        RestoreError::Unsaved(files) => {
+            StepError::waiting(format!("{files}; apply the plan again to be asked"))
+        }
         error => StepError::failed(chain(&error)),
     }
 }

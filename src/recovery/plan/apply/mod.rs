@@ -27,6 +27,7 @@ mod scheduler;
 pub mod select;
 mod session;
 mod shared;
+mod unsaved;
 
 use engine::restore::cold::warming::WarmUpOptions;
 

@@ -25,7 +25,7 @@ use crate::plan::apply::record::directory;
 use crate::plan::apply::record::{PlanOutcome, PlanStepState, RunRecord, SCHEMA, StepRecord};
 use crate::plan::apply::scheduler::{RunProgress, StepScheduler, is_done, is_volatile};
 use crate::plan::apply::shared::StepContext;
-use crate::plan::apply::{cold_storage, housekeeping, preflight, release, select};
+use crate::plan::apply::{cold_storage, housekeeping, preflight, release, select, unsaved};
 use crate::plan::artefact::{PlanStep, RootState, StepWork};
 use crate::plan::changes;
 use crate::plan::disks;
@@ -133,11 +133,12 @@ impl<'a> RunSession<'a> {
         self.reschedule_volatile();
         self.check_dependencies()?;
         self.confirm_disks()?;
-        self.confirm_system()?;
+        let is_confirmed = self.confirm_system()?;
         self.warm_up(warm_up_options)?;
         let shared = StepContext {
             context,
             run_id: self.history.run.clone(),
+            is_confirmed,
             namespaces: Mutex::default(),
             bindings: Mutex::new(DiskBindings::default()),
             attached: Mutex::default(),
@@ -264,22 +265,34 @@ impl<'a> RunSession<'a> {
         Ok(())
     }
 
-    /// Asks the user to confirm that this machine may be changed, once per run rather than per session.
-    fn confirm_system(&mut self) -> Result<(), PlanError> {
+    /// Asks the user to confirm that this machine may be changed: once per run, and again if contents that no snapshot has
+    /// have appeared since. False if nothing needed confirming.
+    fn confirm_system(&mut self) -> Result<bool, PlanError> {
         // Use the real host name: the configuration may come from the lost host and carry its name.
         let (context, machine) = (self.context, &process::host_name());
-        let changes = changes::changes(context.plan);
-        if changes.is_empty() || !self.history.steps.is_empty() {
-            return Ok(());
+        if context.plan.content.target.kind != TargetKind::RunningSystem {
+            return Ok(true);
+        }
+        let is_confirmed = context.options.confirmed.iter().any(|confirmation| confirmation == machine);
+        let mut changes = changes::changes(context.plan);
+        let needs_confirmation = !changes.is_empty();
+        changes.retain(|_| self.history.steps.is_empty());
+        for step in &context.plan.content.steps {
+            if !is_confirmed && self.selected.contains(&step.id) && !is_done(&self.progress, &step.id) {
+                changes.extend(unsaved::describe(context, step)?);
+            }
+        }
+        if changes.is_empty() {
+            return Ok(is_confirmed || needs_confirmation);
         }
         let asked_at = Instant::now();
-        let is_confirmed = context.options.confirmed.iter().any(|confirmation| confirmation == machine);
         if !is_confirmed && !context.operator.confirm_system(machine, &changes) {
-            return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned() });
+            return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned(), changes });
         }
         let waited_seconds = if is_confirmed { 0.0 } else { asked_at.elapsed().as_secs_f64() };
         self.history.waited_seconds += waited_seconds;
-        self.append_event(&RunEvent::Confirmed { disk: machine.to_owned(), waited_seconds })
+        self.append_event(&RunEvent::Confirmed { disk: machine.to_owned(), waited_seconds })?;
+        Ok(true)
     }
 
     /// Whether an earlier session of this run has attached the disk `name`.

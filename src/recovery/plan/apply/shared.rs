@@ -17,6 +17,8 @@ use crate::plan::sandbox::SandboxNamespaces;
 pub(crate) struct StepContext<'a> {
     pub context: &'a ApplyContext<'a>,
     pub run_id: String,
+    /// True if the user has confirmed the changes to the target, or the target is the plan's own.
+    pub is_confirmed: bool,
     /// The namespaces that isolate a sandbox's commands, created when the first command runs.
     pub namespaces: Mutex<Option<Arc<SandboxNamespaces>>>,
     /// The current device nodes of target disks.

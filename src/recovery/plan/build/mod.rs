@@ -258,7 +258,9 @@ fn resolve_snapshots(context: &BuildContext<'_>) -> Result<BTreeMap<String, Snap
                     context.now,
                 )?
             } else {
-                select::choose(&reading, &name, &SnapshotFilter::default(), context.now)?
+                let filter =
+                    SnapshotFilter { own_hosts: context.own_hosts.to_vec(), ..SnapshotFilter::default() };
+                select::choose(&reading, &name, &filter, context.now)?
             };
             let skipped = chosen.damage.as_ref().map(|skipped| skipped.text.clone());
             for message in [&skipped, &chosen.warning, &chosen.note].into_iter().flatten() {

@@ -71,6 +71,7 @@ impl ComponentContext<'_> {
             to: component.to.clone().unwrap_or_else(|| "/".into()),
             paths,
             exclude,
+            may_overwrite: component.overwrite.is_some(),
             overwrite: component.overwrite.clone().unwrap_or_else(|| "if-changed".into()),
             delete: component.delete,
             owners: component.owners.clone().unwrap_or_else(|| "by-name".into()),

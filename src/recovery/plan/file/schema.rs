@@ -243,7 +243,7 @@ const FILES: &[SchemaField] = &[
     field(
         "overwrite",
         ValueKind::Word(&["never", "if-changed", "always"]),
-        "What happens to existing files (default: `if-changed`).",
+        "What happens to existing files. The default is `if-changed`, after a confirmation if no snapshot has their contents.",
     ),
     field("delete", ValueKind::Bool, "Remove files that are not in the snapshot."),
     field(

@@ -41,6 +41,12 @@ pub struct SnapshotName {
 
 impl SnapshotName {
     pub const LATEST: Self = Self { base: SnapshotSelector::Latest, host: None, job: None, steps_back: 0 };
+
+    /// True if `snapshot` is of the host and job in this name.
+    pub fn admits(&self, snapshot: &Snapshot) -> bool {
+        (self.job.is_none() || snapshot.job == self.job)
+            && self.host.as_ref().is_none_or(|wanted| machine_matches(wanted, snapshot))
+    }
 }
 
 impl fmt::Display for SnapshotName {
@@ -112,6 +118,8 @@ pub struct SnapshotFilter {
     pub dump: Option<String>,
     /// This machine's id. Its snapshots are preferred if several active machines share its host name.
     pub machine: Option<String>,
+    /// This machine's host names. If it has snapshots that match, a name without a host means one of those.
+    pub own_hosts: Vec<String>,
 }
 
 impl SnapshotFilter {
@@ -123,6 +131,15 @@ impl SnapshotFilter {
             && self.tags.iter().all(|tag| snapshot.tags.contains(tag))
             && (self.paths.is_empty() || self.paths.iter().any(has_path))
             && self.dump.as_ref().is_none_or(|name| has_dump(snapshot, name))
+    }
+
+    /// True if some snapshots do not match. What only prefers this machine does not count.
+    pub fn narrows(&self) -> bool {
+        Self { machine: None, own_hosts: Vec::new(), ..self.clone() } != Self::default()
+    }
+
+    pub fn is_own(&self, snapshot: &Snapshot) -> bool {
+        self.own_hosts.iter().any(|own| host_matches(own, &snapshot.host))
     }
 
     pub fn matches_host(&self, host: &str) -> bool {

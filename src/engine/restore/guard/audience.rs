@@ -1,0 +1,144 @@
+//! Keeps a restore from opening files to accounts that could not reach them before.
+//!
+//! A home of mode 0700 protects files of mode 0644. If they are restored without that directory, or below one that is
+//! open now, the protection is gone. The topmost restored entries then take it over: they lose the permissions of others,
+//! and those of their group unless that could reach them before.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use crate::repo::snapshot::attachment::DIRECTORY;
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
+use crate::restore::plan::items::EntryOwner;
+use crate::restore::plan::owners::OwnerResolver;
+use crate::sys::file::absolute;
+use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
+
+/// Who can reach the entries of a directory, besides root and the owners of the directories on the way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Audience {
+    #[default]
+    Everyone,
+    /// The members of the local group with this id.
+    Group(u32),
+    Nobody,
+}
+
+impl Audience {
+    /// Who of them can also pass a directory with this mode and group. Root's group counts as root.
+    fn through(self, mode: u32, gid: impl FnOnce() -> u32) -> Self {
+        match self {
+            _ if mode & 0o001 != 0 => self,
+            Self::Everyone | Self::Group(_) if mode & 0o010 != 0 => {
+                Some(gid()).filter(|gid| *gid != 0).map_or(Self::Nobody, Self::Group)
+            }
+            _ => Self::Nobody,
+        }
+    }
+}
+
+/// Who could reach the entries of a directory when they were saved, and who can at the target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Audiences {
+    saved: Audience,
+    here: Audience,
+}
+
+impl Audiences {
+    /// For the entries of the directory `names` below the tree `root`, if they are restored into `target`, which need
+    /// not exist. `read` reads a tree.
+    pub fn of<E>(
+        (root, names): (&ChunkList, &[impl AsRef<[u8]>]),
+        target: &Path,
+        owners: &OwnerResolver,
+        read: impl Fn(&ChunkList) -> Result<Vec<TreeEntry>, E>,
+    ) -> Result<Self, E> {
+        let (mut saved, mut tree) = (Audience::Everyone, root.clone());
+        // The directories of attachments never existed on the machine.
+        let is_attachment = names.first().is_some_and(|name| name.as_ref() == DIRECTORY.as_bytes());
+        for name in names.iter().filter(|_| !is_attachment) {
+            let Some(entry) = read(&tree)?.into_iter().find(|entry| entry.name == name.as_ref()) else {
+                break;
+            };
+            saved = saved.through(entry.mode, || local_gid(&entry, owners));
+            tree = entry.chunks;
+        }
+        let existing =
+            absolute(target).ancestors().find_map(|path| fs::canonicalize(path).ok()).unwrap_or_default();
+        let directories: Vec<_> = existing.ancestors().filter_map(|path| fs::metadata(path).ok()).collect();
+        let here = directories
+            .iter()
+            .rfold(Audience::Everyone, |above, dir| above.through(dir.mode(), || dir.gid()));
+        Ok(Self { saved, here })
+    }
+
+    /// Takes from `entry` the permissions that would give access to somebody new. True if it had any.
+    pub fn confine(self, entry: &mut TreeEntry, owners: &OwnerResolver) -> bool {
+        let Self { saved, here } = self;
+        if saved == Audience::Everyone
+            || here == Audience::Nobody
+            || saved == here
+            || entry.kind == EntryKind::Symlink
+        {
+            return false;
+        }
+        let new_access = if saved == Audience::Group(local_gid(entry, owners)) { 0o007 } else { 0o077 };
+        if entry.mode & new_access == 0 {
+            return false;
+        }
+        entry.mode = mode_without_acl(entry.mode, &entry.xattrs) & !new_access;
+        entry.xattrs.retain(|(name, _)| name != ACCESS_ACL);
+        true
+    }
+
+    /// The audiences inside the directory `entry`, which was saved with `saved_mode`. `kept` is the mode and group of an
+    /// existing directory that the restore leaves as it is.
+    pub(in crate::restore) fn inside(
+        self,
+        (entry, saved_mode): (&TreeEntry, u32),
+        kept: Option<(u32, u32)>,
+        owners: &OwnerResolver,
+    ) -> Self {
+        let gid = || local_gid(entry, owners);
+        let here = match kept {
+            Some((mode, gid)) => self.here.through(mode, || gid),
+            None => self.here.through(entry.mode, gid),
+        };
+        Self { saved: self.saved.through(saved_mode, gid), here }
+    }
+}
+
+fn local_gid(entry: &TreeEntry, owners: &OwnerResolver) -> u32 {
+    owners.resolve(&EntryOwner::of(entry)).1.unwrap_or(entry.gid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Audience::{Everyone, Group, Nobody};
+    use super::*;
+    use crate::base::time::Timestamp;
+    use crate::restore::options::{OwnerMode, OwnerPolicy};
+
+    #[test]
+    fn an_entry_loses_only_the_permissions_that_would_give_access_to_somebody_new() {
+        let owners = OwnerResolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() });
+        for (saved, here, expected) in [
+            (Everyone, Everyone, 0o755),
+            (Nobody, Nobody, 0o755),
+            (Group(7), Nobody, 0o755),
+            (Group(8), Group(8), 0o755),
+            (Group(7), Everyone, 0o750),
+            (Group(8), Everyone, 0o700),
+            (Nobody, Group(7), 0o700),
+            (Nobody, Everyone, 0o700),
+        ] {
+            let mut entry = TreeEntry::minimal(b"a", EntryKind::Dir, 0o755, (5, 7), Timestamp::default());
+            let (audiences, case) = (Audiences { saved, here }, format!("{saved:?} {here:?}"));
+            assert_eq!(audiences.confine(&mut entry, &owners), expected != 0o755, "{case}");
+            assert_eq!(entry.mode, expected, "{case}");
+            let mut child = TreeEntry::minimal(b"b", EntryKind::File, 0o644, (5, 7), Timestamp::default());
+            assert!(!audiences.inside((&entry, 0o755), None, &owners).confine(&mut child, &owners), "{case}");
+        }
+    }
+}
