@@ -28,7 +28,7 @@ pub struct Question<'a> {
 impl Question<'_> {
     fn listing(&self) -> String {
         let shown = &self.items[..self.items.len().min(ITEMS_SHOWN)];
-        let mut lines: Vec<String> = shown.iter().map(|item| escape::text(item)).collect();
+        let mut lines: Vec<String> = shown.iter().map(|item| escape::text(item).into_owned()).collect();
         let unlisted = self.total.saturating_sub(shown.len() as u64);
         lines.extend((unlisted > 0).then(|| format!("and {} more", format::count(unlisted))));
         let lines: String = lines.iter().map(|line| format!("\n  {line}")).collect();

@@ -19,6 +19,7 @@ mod scope;
 mod screen;
 mod session;
 mod show;
+mod unattended;
 mod unhealthy;
 
 use std::path::{Path, PathBuf};
@@ -67,6 +68,7 @@ pub struct RescueRequest {
     pub dry_run: bool,
     pub confirm: Vec<String>,
     pub restart: bool,
+    pub unattended: bool,
 }
 
 impl RescueRequest {
@@ -254,10 +256,14 @@ fn restore(
         }
         return Ok(None);
     }
+    let confirmed = match request.unattended {
+        true => unattended::confirmations(&request.confirm, &hosts, context)?,
+        false => request.confirm.clone(),
+    };
     if scope.target == Path::new("/") {
         mark_recovered(context)?;
     }
-    execute::execute(rescue, &mut hosts, is_new, &request.confirm, context, indexed)?;
+    execute::execute(rescue, &mut hosts, is_new, &confirmed, context, indexed)?;
     Ok(Some(hosts))
 }
 

@@ -85,7 +85,7 @@ pub struct CliServices {
     host: String,
     runs: RunStore,
     temporary_dir: PathBuf,
-    /// Held while a sandbox is chosen, which parallel steps may do at once.
+    /// Held while a sandbox is chosen or filled, which parallel steps may do at once.
     sandbox_lock: Mutex<()>,
     pending_acks: Mutex<Vec<PendingAcknowledgement>>,
 }
@@ -446,9 +446,14 @@ impl RunServices for CliServices {
         })
     }
 
-    fn sandbox(&self, run: &str, path: &str, wanted: Option<&Path>) -> Result<PathBuf, String> {
+    fn stage(&self, run: &str, path: &str, wanted: Option<&Path>) -> Result<PathBuf, String> {
         let _lock = self.sandbox_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        sandbox::claim(&self.runs.dir(run), path, wanted, &self.temporary_dir).map_err(|error| chain(&error))
+        sandbox::stage(&self.runs.dir(run), path, wanted, &self.temporary_dir).map_err(|error| chain(&error))
+    }
+
+    fn unstage(&self, run: &str, path: &str) -> Result<PathBuf, String> {
+        let _lock = self.sandbox_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        sandbox::unstage(&self.runs.dir(run), path)
     }
 
     fn lifeboat_invocation(&self, arguments: &[String], repository: Option<&str>) -> Invocation {

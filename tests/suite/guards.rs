@@ -98,7 +98,7 @@ impl Scene {
     fn run_step(&self, step: &str) -> Run {
         let head = "schema = 'lifeboat.runbook/1'\ntitle = 't'\n[[step]]\nid = 'it'\n";
         self.put("runbooks/one.toml", &format!("{head}{step}"));
-        self.run(&["runbook", "run", "one", "--mode", "live"])
+        self.run(&["runbook", "run", "one", "--mode", "live", "--no-wait"])
     }
 
     /// The full output of a run. For a runbook, this includes the output of its step.

@@ -219,6 +219,7 @@ mod restoring;
 mod rng;
 mod runbook;
 mod runbook_approvals;
+mod runbook_consent;
 mod runbook_crash;
 mod runbook_database;
 mod runbook_machines;

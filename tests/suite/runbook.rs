@@ -140,7 +140,7 @@ impl Site {
     }
 }
 
-const TWO_STEPS: &str = "[[step]]\nid = \"first\"\nkind = \"command\"\n\
+const TWO_STEPS: &str = "[[step]]\nid = \"first\"\nkind = \"command\"\neffect = \"outside\"\n\
     script = 'echo first >> \"$EFFECTS\"'\n\
     [[step]]\nid = \"leave\"\nkind = \"approval\"\nquestion = \"Go on?\"\ntimeout = \"1h\"\n\
     [[step]]\nid = \"second\"\nkind = \"command\"\nscript = 'echo second >> \"$EFFECTS\"'\n";
@@ -720,8 +720,9 @@ fn a_resumed_run_changes_its_repository_only_on_request() {
 
 #[test]
 fn a_recovery_that_was_not_carried_out_is_not_reported_as_one() {
-    let good = step_if("good", "true", "phase = 'recovery'");
-    let bad = |more: &str| step_if("bad", "false", &format!("phase = 'reconstitution'\n{more}"));
+    let good = step_if("good", "true", "phase = 'recovery'\ndrill = 'run'");
+    let bad =
+        |more: &str| step_if("bad", "false", &format!("phase = 'reconstitution'\ndrill = 'run'\n{more}"));
     let load = "[[step]]\nid = 'load'\nkind = 'database'\nsnapshot = 'latest'\nphase = 'recovery'\n";
     let site = Site::new();
     let config = site.path("etc/lifeboat.toml");

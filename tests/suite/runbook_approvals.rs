@@ -468,7 +468,7 @@ fn a_run_without_a_terminal_says_at_once_how_to_answer_and_whom_it_did_not_reach
     assert!(told.contains("anna was not notified by dead"), "{told}");
     let command = lines.find_map(|line| Some(line.split_once("lifeboat ")?.1.to_owned())).unwrap();
     site.ok(&command.split(' ').collect::<Vec<_>>());
-    assert_eq!(child.wait().unwrap().code(), Some(0), "{:?}", lines.collect::<Vec<_>>());
+    assert_eq!(child.wait().unwrap().code(), Some(3), "{:?}", lines.collect::<Vec<_>>());
     let report = site.ok(&["runbook", "report"]).stdout;
     assert!(report.contains("step tell did not reach everybody"), "{report}");
     site.write("must", &format!("{tell}required = true\n"));

@@ -1,6 +1,7 @@
 //! What `runbook run --mode drill` does to the machine, and what requests look like to their server.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
 use serde_json::json;
@@ -55,6 +56,65 @@ fn a_target_with_files_is_left_alone_and_the_checks_look_at_the_sandbox() {
     let report = site.json(&["runbook", "report", "latest", "--json"]);
     assert_eq!(report["steps"][2]["state"], "done", "{report}");
     assert!(!fs::exists(report["steps"][0]["target"].as_str().unwrap()).unwrap(), "{report}");
+}
+
+#[test]
+fn what_a_program_saves_or_changes_during_a_drill_survives_its_later_steps_and_its_end() {
+    for is_target_occupied in [false, true] {
+        let site = Site::new();
+        let (source, new) = (site.path("source"), site.path("new"));
+        fs::create_dir(source.join("shop")).unwrap();
+        for name in ["page", "same-time", "untouched"] {
+            fs::write(source.join("shop").join(name), "saved").unwrap();
+        }
+        site.ok(&["backup", "home"]);
+        if is_target_occupied {
+            fs::create_dir(&new).and_then(|()| fs::write(new.join("live"), "live")).unwrap();
+        }
+        let restore = |id: &str| {
+            format!(
+                "[[step]]\nid = '{id}'\nkind = 'restore'\npath = {source:?}\ntarget = {new:?}\ndelete = true\n\
+                 overwrite = 'always'\n"
+            )
+        };
+        let program = "[[step]]\nid = 'program'\nkind = 'check'\ndirectory = '{{ steps.first.target }}/shop'\n\
+             script = 'sleep 0.05; cp -p page upload; echo edit > page; printf other > same-time; touch -r \"$REF\" same-time'\n";
+        let reference = format!("environment = {{ REF = {:?} }}\n", source.join("shop/same-time"));
+        site.write_schema(2, "it", &[&restore("first"), program, &reference, &restore("second")].concat());
+        let drill = site.ok(&DRILL);
+        let target = std::path::PathBuf::from(site.state().unwrap().steps["first"].target.clone().unwrap());
+        let read = |name: &str| fs::read_to_string(target.join("shop").join(name)).unwrap_or_default();
+        assert_eq!(["page", "same-time", "upload"].map(read), ["edit\n", "other", "saved"], "{drill:?}");
+        let counts = ["", "shop"].map(|dir| fs::read_dir(target.join(dir)).unwrap().count());
+        assert!(counts == [1, 3] && drill.stderr.contains("is left in"), "{counts:?} {drill:?}");
+        fs::remove_dir_all(target).unwrap();
+    }
+}
+
+#[test]
+fn a_drill_does_not_open_the_files_of_a_private_folder() {
+    for has_target in [false, true] {
+        let site = Site::new();
+        let (folder, new) = (site.path("source/home/letters"), site.path("new"));
+        let set_mode =
+            |path: &str, mode| fs::set_permissions(site.path(path), fs::Permissions::from_mode(mode));
+        fs::create_dir_all(&folder).and_then(|()| fs::write(folder.join("letter"), "private")).unwrap();
+        set_mode("source/home", 0o700).and_then(|()| set_mode("", 0o755)).unwrap();
+        site.ok(&["backup", "home"]);
+        if has_target {
+            fs::create_dir(&new).and_then(|()| set_mode("new", 0o755)).unwrap();
+        }
+        let restore = format!("[[step]]\nid = 'a'\nkind = 'restore'\npath = {folder:?}\ntarget = {new:?}\n");
+        site.write_schema(2, "it", &(restore + APPROVAL));
+        assert_eq!(site.run(&DRILL).status, Some(13));
+        let letter = new.join("letter");
+        let mode = |path: &std::path::Path| fs::metadata(path).unwrap().permissions().mode();
+        assert!(
+            mode(&letter) & 0o004 == 0 || new.ancestors().any(|dir| mode(dir) & 0o001 == 0),
+            "{has_target}"
+        );
+        site.ok(&["runbook", "abort", "latest", "--reason", "seen"]);
+    }
 }
 
 #[test]
@@ -186,24 +246,29 @@ fn the_starter_restores_a_sqlite_file_but_not_from_the_damaged_state_that_it_has
 }
 
 #[test]
-fn schema_1_still_runs_commands_in_a_drill_but_a_terminal_asks_first() {
+fn a_drill_of_schema_1_runs_only_the_commands_that_say_so() {
     let site = Site::new();
-    site.write("it", COMMAND);
-    assert!(site.ok(&["runbook", "lint"]).stdout.contains("wipe"));
-    site.ok(&DRILL);
-    assert_eq!(site.effects(), ["wipe"]);
-    if !crate::skip::has_script() {
-        return;
-    }
-    for (answer, status, effects) in [("n", 13, 1), ("y", 0, 2)] {
-        let line = format!("echo {answer} | script -qec '\"$LB\" runbook run it --mode drill' /dev/null");
-        let mut shell = site.world.sandbox.command_of("sh".as_ref(), &["-c", &line]);
-        shell.envs(site.command(&[]).get_envs().filter_map(|(name, value)| Some((name, value?))));
-        shell.env("LB", env!("CARGO_BIN_EXE_lifeboat"));
-        let run = finish(shell);
-        assert!(run.status == Some(status) && run.stdout.contains("wipe (command)"), "{run:?}");
-        assert_eq!(site.effects().len(), effects);
-    }
+    site.write("it", &format!("{COMMAND}{}drill = 'run'\n", COMMAND.replace("wipe", "look")));
+    assert!(site.ok(&DRILL).stderr.contains("not tested: wipe"));
+    assert_eq!(site.effects(), ["look"]);
+}
+
+#[test]
+fn schema_1_keeps_the_values_of_a_host_and_a_path_and_encodes_the_others() {
+    let (site, hook) = (Site::new(), Hook::start());
+    site.write(
+        "it",
+        "[inputs.base]\n[inputs.zone]\n[inputs.why]\n[variables]\napi = '{{ inputs.base }}/{{ inputs.zone }}?a=1'\n\
+         [[step]]\nid = 'post'\nkind = 'http'\nmethod = 'POST'\nurl = '{{ vars.api }}&why={{ inputs.why }}'\n\
+         body = '{\"why\": \"{{ inputs.why }}\"}'\n",
+    );
+    let base = format!("base={}", hook.url());
+    let run = ["runbook", "run", "it", "-I", &base, "-I", "zone=eu/shop", "-I", "why=R&D#2 \"a\""];
+    site.ok(&run);
+    assert_eq!(hook.paths(), ["/in/eu/shop"]);
+    let shown = site.ok(&[&run[..], &["--dry-run"]].concat()).stdout;
+    assert!(shown.contains("/in/eu/shop?a=1&why=R%26D%232%20%22a%22"), "{shown}");
+    assert_eq!(hook.seen(), [json!({"why": "R&D#2 \"a\""})]);
 }
 
 #[test]

@@ -366,7 +366,9 @@ fn the_library_does_none_of_what_only_the_command_line_may_do() {
     for source in sources("src") {
         let (folder, module) = source.folder_and_module();
         let faces = matches!(folder, "cli" | "main");
-        let may_read = folder == "cli" || source.name == "src/config/environment.rs";
+        let may_read = folder == "cli"
+            || ["src/config/environment.rs", "src/engine/sys/secret_variables.rs"]
+                .contains(&source.name.as_str());
         let may_exit = folder == "cli" || source.name == "src/context/deadline.rs";
         let rules: &[(&[&str], bool, &str)] = &[
             (&["println!", "eprintln!", "print!(", "eprint!(", "dbg!"], faces, "the library never prints"),

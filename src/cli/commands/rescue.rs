@@ -125,6 +125,10 @@ pub struct Args {
     #[arg(long, value_name = "MACHINE|DISK")]
     pub confirm: Vec<String>,
 
+    /// For runbooks: change this machine without --confirm, unless that overwrites files
+    #[arg(long, hide = true, conflicts_with = "to_disk")]
+    pub unattended: bool,
+
     /// Start over instead of continuing an interrupted rescue
     #[arg(long)]
     pub restart: bool,
@@ -136,7 +140,8 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let request = request!(args => RescueRequest {
-        names, target, to_disk, interface, network, then, size, wipe, secret, before, replace, dry_run, confirm, restart
+        names, target, to_disk, interface, network, then, size, wipe, secret, before, replace, dry_run, confirm, restart,
+        unattended
     });
     rescue::run(&request, context, &print_finished, args.take_over.then_some(take_over))
 }

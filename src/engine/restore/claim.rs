@@ -83,7 +83,7 @@ pub(super) fn revoke_claims(plan: &RestorePlan) {
     let claims = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes()));
     for (file, holder, dir) in claims.filter_map(|entry| open(&entry.path())) {
         if restores_into(plan, &dir) && !process::descends_from(holder) {
-            // The holder also looks at change times.
+            // The holder also spares the files that have changed.
             let _ = file.set_len(0);
         }
     }

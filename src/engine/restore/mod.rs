@@ -18,6 +18,7 @@ pub mod claim;
 pub mod cold;
 pub mod databases;
 pub mod device;
+pub mod disposable;
 pub mod error;
 pub mod execute;
 pub mod guard;

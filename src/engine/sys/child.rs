@@ -22,18 +22,6 @@ pub(super) const TAIL_MAX_BYTES: usize = 16 << 10;
 /// open, and must not block us.
 pub(super) const OUTPUT_GRACE: Duration = Duration::from_secs(1);
 
-/// Environment variables holding repository and store credentials. User programs, such as hooks and dumps, do
-/// not inherit them, because they could leak into logs or child processes.
-pub(crate) const SECRET_VARIABLES: &[&str] = &[
-    "LIFEBOAT_PASSPHRASE",
-    "LIFEBOAT_PASSPHRASE_COMMAND",
-    "AWS_ACCESS_KEY_ID",
-    "AWS_SECRET_ACCESS_KEY",
-    "AWS_SESSION_TOKEN",
-    "AWS_SECURITY_TOKEN",
-    "AWS_CONTAINER_AUTHORIZATION_TOKEN",
-];
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitReason {
     Exited(i32),

@@ -17,11 +17,10 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::base::monitor::Interrupt;
-use crate::sys::child::{
-    ChildEnvironment, ExitReason, KeptEnd, OUTPUT_GRACE, OutputCapture, SECRET_VARIABLES,
-};
+use crate::sys::child::{ChildEnvironment, ExitReason, KeptEnd, OUTPUT_GRACE, OutputCapture};
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::quote;
+use crate::sys::secret_variables::{private_variables, secret_variables};
+use crate::sys::{process, quote};
 
 /// Default maximum bytes of standard output to keep.
 const OUTPUT_MAX_BYTES: usize = 1 << 20;
@@ -40,7 +39,8 @@ pub struct Invocation {
     pub environment: ChildEnvironment,
     /// Start with an empty environment instead of ours.
     pub clean_environment: bool,
-    /// The uid and gid to run as, without supplementary groups; ours if `None`.
+    /// The uid and gid to run as, without supplementary groups; ours if `None`. Another account never inherits
+    /// our secrets.
     pub user: Option<(u32, u32)>,
     /// `None` lets the program run indefinitely.
     pub timeout: Option<Duration>,
@@ -137,7 +137,7 @@ impl Invocation {
 
     /// Removes repository and store credentials from the environment, for user-configured programs.
     pub fn without_secrets(mut self) -> Self {
-        self.environment.removed_variables.extend(SECRET_VARIABLES.iter().map(OsString::from));
+        self.environment.removed_variables.extend(secret_variables());
         self
     }
 
@@ -199,6 +199,11 @@ impl Invocation {
         command.args(&self.arguments);
         if self.clean_environment {
             command.env_clear();
+        }
+        if self.user.is_some_and(|(user, _)| user != process::uid_and_gid().0) {
+            for name in private_variables() {
+                command.env_remove(name);
+            }
         }
         self.environment.apply(&mut command);
         if let Some((user, group)) = self.user {
@@ -401,7 +406,7 @@ mod tests {
         let invocation = Invocation::new("true", [""; 0]).without_secrets();
         let command = invocation.command(&ChildInput::Nothing);
         let forgotten: Vec<_> = command.get_envs().filter(|(_, value)| value.is_none()).collect();
-        assert_eq!(forgotten.len(), SECRET_VARIABLES.len());
+        assert_eq!(forgotten.len(), secret_variables().count());
         assert!(forgotten.contains(&("LIFEBOAT_PASSPHRASE".as_ref(), None)), "{forgotten:?}");
     }
 

@@ -40,6 +40,7 @@ pub mod process;
 pub mod quote;
 pub mod rooted;
 pub mod sd_notify;
+pub(crate) mod secret_variables;
 pub mod signal;
 pub mod space;
 pub mod spill_vec;

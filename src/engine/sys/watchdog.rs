@@ -17,9 +17,9 @@ use rustix::event::{PollFd, PollFlags, poll};
 use serde::{Deserialize, Serialize};
 
 use crate::base::monitor::Interrupt;
-use crate::sys::child::SECRET_VARIABLES;
 use crate::sys::command::{ChildInput, Invocation};
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::secret_variables::secret_variables;
 use crate::sys::signal;
 
 /// The argument that makes this program a watchdog.
@@ -71,7 +71,7 @@ impl Watchdog {
         // Works even if the executable has been replaced or deleted since we started.
         let mut command = Command::new("/proc/self/exe");
         command.arg(WATCHDOG_FLAG).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        for name in SECRET_VARIABLES {
+        for name in secret_variables() {
             command.env_remove(name);
         }
         let mut child = command.process_group(0).spawn().map_err(failed)?;

@@ -1,4 +1,4 @@
-//! Rule-based notifications for runs that halt or end, and for steps that fail or are in doubt.
+//! Rule-based notifications for runs that halt or end, and for steps that fail, are in doubt or lack consent.
 //!
 //! A runbook's own messages go to the people it names; this module applies the configured rules, as for any
 //! other command. A step that halts the run is reported once, with the run. When a run ends, its alerts and
@@ -147,6 +147,7 @@ pub struct StepNotifier {
     activity: Activity,
     failed_steps: BTreeSet<String>,
     steps_in_doubt: BTreeSet<String>,
+    steps_without_consent: BTreeSet<String>,
 }
 
 impl StepNotifier {
@@ -162,6 +163,7 @@ impl StepNotifier {
             activity,
             failed_steps: steps_where(has_failed),
             steps_in_doubt: steps_where(is_in_doubt),
+            steps_without_consent: steps_where(lacks_consent),
         }))
     }
 
@@ -175,6 +177,10 @@ impl StepNotifier {
                     (EventOutcome::Failed, None, "is in doubt")
                 } else if state.step_end(path).is_some() && self.steps_in_doubt.remove(path) {
                     (EventOutcome::Ok, None, "is no longer in doubt")
+                } else if lacks_consent(state, path) && self.steps_without_consent.insert(path.clone()) {
+                    (EventOutcome::Failed, None, "waits for approval to overwrite files")
+                } else if state.step_end(path).is_some() && self.steps_without_consent.remove(path) {
+                    (EventOutcome::Ok, None, "no longer waits for approval")
                 } else {
                     continue;
                 };
@@ -186,7 +192,10 @@ impl StepNotifier {
                 ..self.activity.clone()
             };
             let mut text = format!("{}\n{}", step.title, step.error.clone().unwrap_or_default());
-            if outcome == EventOutcome::Failed {
+            if let Some(asked) = step.consent_question() {
+                let (question, run) = (&asked.question.question, &state.header.run);
+                text.push_str(&format!("{question}\nlifeboat runbook approve {run} {path}"));
+            } else if outcome == EventOutcome::Failed {
                 text.push_str(&format!("\n{}", state.how_to_decide(path)));
             }
             self.sender.raise(&activity, outcome, text.trim())?;
@@ -199,6 +208,10 @@ impl StepNotifier {
 fn has_failed(state: &RunState, path: &String) -> bool {
     let is_halt = state.halted_at_step.as_ref().is_some_and(|(halted, _)| halted == path);
     state.step_end(path) == Some(StepEnd::Failed) && !is_halt
+}
+
+fn lacks_consent(state: &RunState, path: &String) -> bool {
+    state.steps.get(path).is_some_and(|step| step.consent_question().is_some())
 }
 
 /// True if a step is in doubt and checking it was inconclusive, as shown by a recorded error.

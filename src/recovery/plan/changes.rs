@@ -71,12 +71,16 @@ pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
     lines
 }
 
+/// How many files differ and are overwritten, and the paths that the plan records of them.
+pub fn overwritten(plan: &BuiltPlan) -> (u64, Vec<String>) {
+    let steps = &plan.content.steps;
+    let paths = steps.iter().flat_map(PlanStep::overwritten_paths).map(|path| path.to_string());
+    (steps.iter().map(|step| step.amount().replaced).sum(), paths.collect())
+}
+
 /// Names the files that differ and are overwritten, or the first few of them; `None` if there are none.
 pub fn describe_overwritten(plan: &BuiltPlan) -> Option<String> {
-    let steps = &plan.content.steps;
-    let replaced_count: u64 = steps.iter().map(|step| step.amount().replaced).sum();
-    let paths: Vec<String> =
-        steps.iter().flat_map(PlanStep::overwritten_paths).map(|path| path.to_string()).collect();
+    let (replaced_count, paths) = overwritten(plan);
     let shown = &paths[..paths.len().min(OVERWRITTEN_SHOWN_MAX)];
     match replaced_count - shown.len() as u64 {
         _ if replaced_count == 0 => None,

@@ -22,7 +22,7 @@ mod order;
 mod partial;
 pub mod read;
 pub mod record;
-pub mod rehearsal;
+mod rehearsal;
 pub mod report;
 mod request;
 pub mod runs;

@@ -1,21 +1,20 @@
-//! Renders the URL and the body of an HTTP request. Schema 2 encodes values; schema 1 inserts them as they are.
+//! Renders the URL and the body of an HTTP request. Each value is encoded for its position.
 
 use serde_json::Value;
 
 use crate::runbook::expr::TextTemplate;
 use crate::runbook::expr::encode::TextSyntax;
-use crate::runbook::model::{HttpCall, Runbook, RunbookSchema, TextOrSecret};
+use crate::runbook::model::{HttpCall, Runbook, TextOrSecret};
 
 /// The template of a URL or a body.
 pub(crate) struct RequestPart {
     pub template: TextTemplate,
     pub syntax: TextSyntax,
-    schema: RunbookSchema,
 }
 
 impl RequestPart {
     pub(crate) fn url(call: &HttpCall, runbook: &Runbook) -> Self {
-        Self { template: expand(&call.url, runbook), syntax: TextSyntax::Url, schema: runbook.schema }
+        Self { template: expand(&call.url, runbook), syntax: call.url_syntax }
     }
 
     pub(crate) fn body(call: &HttpCall, runbook: &Runbook, values: &Value) -> Option<Self> {
@@ -26,14 +25,11 @@ impl RequestPart {
             TextOrSecret::Secret(_) => None,
         });
         let syntax = TextSyntax::of_body(content_type.as_deref(), &template.text);
-        Some(Self { template, syntax, schema: runbook.schema })
+        Some(Self { template, syntax })
     }
 
     pub(crate) fn render(&self, values: &Value) -> Result<String, String> {
-        match self.schema {
-            RunbookSchema::V1 => self.template.render(values),
-            RunbookSchema::V2 => self.template.render_as(self.syntax, values),
-        }
+        self.template.render_as(self.syntax, values)
     }
 
     /// Like `render`, but leaves placeholders whose values are not known yet.

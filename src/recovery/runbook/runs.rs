@@ -15,7 +15,6 @@ use engine::sys::journal::{self, Journal, JournalContents, JournalError};
 use engine::sys::lock::{FileLock, FileLockError};
 
 use crate::runbook::error::RunbookError;
-use crate::runbook::model::RunbookSchema;
 use crate::runbook::record::{RunHeader, RunbookEntry, RunbookRecord};
 use crate::runbook::state::RunState;
 use crate::runbook::take_over::bound_steps;
@@ -26,7 +25,7 @@ const MOVED_FILE: &str = "moved";
 /// Exists once this machine has seen that another has taken over the run.
 const TAKEN_FILE: &str = "taken-over";
 const UNPUBLISHED_FILE: &str = "unpublished";
-/// Appended in the journal to the name of a runbook of schema 2. Earlier releases would execute it by the rules of schema 1;
+/// Appended in the journal to the name of each runbook. Releases that know only schema 1 would execute it by other rules;
 /// this way they do not find it, but can still show and answer the run.
 const SCHEMA_2_SUFFIX: &str = "@2";
 const ADDRESS_MAX_BYTES: u64 = 64 << 10;
@@ -198,11 +197,7 @@ impl RunStore {
         create_private_dir(&self.inbox_dir(&header.run))?;
         let mut journal = Journal::create(&self.journal_path(&header.run))?;
         let state = RunState::begin(header.clone(), time);
-        let stored_name = |name: String| match state.runbooks().get(&name).map(|runbook| runbook.schema) {
-            Some(RunbookSchema::V2) => name + SCHEMA_2_SUFFIX,
-            _ => name,
-        };
-        let texts = header.texts.into_iter().map(|(name, text)| (stored_name(name), text)).collect();
+        let texts = header.texts.into_iter().map(|(name, text)| (name + SCHEMA_2_SUFFIX, text)).collect();
         journal.append(time, &RunbookRecord::Began(Box::new(RunHeader { texts, ..header })))?;
         Ok((journal, state))
     }

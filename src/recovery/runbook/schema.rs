@@ -6,7 +6,9 @@ use support::schema::{SchemaField, TableVariant, ValueKind, field, join, require
 use toml::de::DeValue;
 
 use crate::runbook::expr::is_name;
-use crate::runbook::model::{InputKind, Phase, RunbookSchema};
+use crate::runbook::model::{InputKind, Phase};
+
+pub(crate) const SCHEMA_1: &str = "lifeboat.runbook/1";
 
 const ID: ValueKind = ValueKind::Checked("letters a-z, digits and _, beginning with a letter", |text| {
     if is_name(text) { Ok(()) } else { Err(format!("`{text}` is not a valid id")) }
@@ -68,7 +70,11 @@ pub(crate) fn sole_value<'t, 'i>(value: &'t DeValue<'i>, key: &str) -> Option<&'
 }
 
 pub const FILE: &[SchemaField] = &[
-    required("schema", ValueKind::Word(RunbookSchema::NAMES), "The version of this format; use 2."),
+    required(
+        "schema",
+        ValueKind::Word(&[SCHEMA_1, "lifeboat.runbook/2"]),
+        "The version of this format; use 2.",
+    ),
     required("title", ValueKind::Text, "The runbook's title."),
     field("description", ValueKind::Text, "Its purpose, and when to use it."),
     field("owner", ValueKind::Text, "The person or team responsible for it."),
@@ -158,7 +164,7 @@ const STEP_COMMON: &[SchemaField] = &[
     field(
         "drill",
         DRILL,
-        "Whether a drill really runs this step. By default it skips steps that can change something, except in schema 1.",
+        "Whether a drill really runs this step. By default it skips steps that can change something.",
     ),
     field(
         "effect",
@@ -223,8 +229,7 @@ const APPROVAL: &[SchemaField] = &[
     field(
         "other_key",
         ValueKind::Bool,
-        "Each approval must come with a key of its own, other than the one that started the run. A link cannot approve. \
-         Requires schema 2.",
+        "Each approval must come with a key of its own, other than the one that started the run. A link cannot approve.",
     ),
 ];
 
@@ -243,7 +248,11 @@ const PROGRAM: &[SchemaField] = &[
          option, pipefail, so a script stops at a command that fails. In a pipeline that ends early on purpose, as with \
          `head` or `grep -q`, use `set +o pipefail`.",
     ),
-    field("environment", ENVIRONMENT, "Additional environment variables."),
+    field(
+        "environment",
+        ENVIRONMENT,
+        "Additional environment variables. The repository's passphrase and the store's credentials are not inherited.",
+    ),
     field("directory", TEMPLATE, "The working directory."),
     field("user", TEMPLATE, "The user that runs the program; requires root."),
     field("group", TEMPLATE, "The group (default: the one with the user's name)."),
@@ -259,14 +268,14 @@ const OUTPUT: &[SchemaField] = &[field(
 )];
 
 const HTTP: &[SchemaField] = &[
-    required("url", TEMPLATE, "The URL. Schema 2 percent-encodes the values in its path and query."),
+    required("url", TEMPLATE, "The URL. The values in its path and query are percent-encoded."),
     field(
         "method",
         ValueKind::Word(&["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"]),
         "The method (default: GET).",
     ),
     field("headers", ENVIRONMENT, "Headers."),
-    field("body", TEMPLATE, "The body. Schema 2 encodes values for its Content-Type: JSON, a form, or XML."),
+    field("body", TEMPLATE, "The body. Values are encoded for its Content-Type: JSON, a form, or XML."),
     field("expect", ValueKind::Integers(100, 599), "Statuses that mean success (default: any 2xx)."),
     field("contains", TEMPLATE, "Text that the response must contain."),
 ];
@@ -319,6 +328,12 @@ const RESTORE: &[SchemaField] = &[
     field("target", TEMPLATE, "The directory to restore into; this or `in_place` is required."),
     field("in_place", ValueKind::Bool, "Restore to the original location."),
     field("verify", ValueKind::Bool, "Read everything back and compare it (default: true)."),
+    field(
+        "overwrite",
+        ValueKind::Word(&["never", "if-newer", "keep-both", "if-changed", "by-time", "always"]),
+        "How to treat files that exist, as `--overwrite` does. Without this key, the step waits for an approval before it \
+         overwrites contents that no snapshot is known to have.",
+    ),
     field("delete", ValueKind::Bool, "Remove files that are not in the snapshot."),
     TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
@@ -328,6 +343,7 @@ const RESCUE: &[SchemaField] = &[
     field("names", TEMPLATES, "Hosts, jobs or HOST/JOB, as in `lifeboat rescue` (default: every host)."),
     field("before", TEMPLATE, "Use the newest snapshots up to this time, such as the start of an attack."),
     required("target", TEMPLATE, "The directory to restore into; \"/\" is the running system."),
+    field("overwrite", ValueKind::Bool, "Overwrite files that differ, without waiting for an approval."),
     TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
@@ -400,13 +416,13 @@ pub(crate) const KINDS: &[TableVariant] = &[
     variant("backup", "Runs backup jobs.", &[BACKUP]),
     variant(
         "restore",
-        "Restores from a snapshot. In schema 2, a drill overwrites nothing, and removes the files at its end.",
+        "Restores from a snapshot. A drill overwrites nothing, and removes the files at its end.",
         &[RESTORE],
     ),
     variant(
         "rescue",
-        "Restores and compares every job of lost hosts. Does not ask before this machine is \
-         changed, so put an approval step first. A drill runs `lifeboat drill` instead; in schema 2, its files stay until the run ends.",
+        "Restores and compares every job of lost hosts. It waits only if it would overwrite files, so put an approval step \
+         first. A drill runs `lifeboat drill` instead, and its files stay until the run ends.",
         &[RESCUE],
     ),
     variant(

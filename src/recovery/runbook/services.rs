@@ -55,9 +55,12 @@ pub trait RunServices: Sync {
     /// Whether the message `id` has by now reached all of `to`.
     fn is_delivered(&self, id: &str, to: &[String]) -> bool;
 
-    /// A directory into which the step `path` of the drill `run` can restore without overwriting anything: `wanted`, if
-    /// that is missing or empty. It is removed when the run ends.
-    fn sandbox(&self, run: &str, path: &str, wanted: Option<&Path>) -> Result<PathBuf, String>;
+    /// A private directory into which the step `path` of the drill `run` restores. The files are meant for `wanted`.
+    fn stage(&self, run: &str, path: &str, wanted: Option<&Path>) -> Result<PathBuf, String>;
+
+    /// Moves those files to where later steps find them, and returns that directory: `wanted`, if it was missing or empty.
+    /// They are removed when the run ends.
+    fn unstage(&self, run: &str, path: &str) -> Result<PathBuf, String>;
 
     /// Prepares `lifeboat ARGUMENTS` with the same configuration and repository.
     fn lifeboat_invocation(&self, arguments: &[String], repository: Option<&str>) -> Invocation;

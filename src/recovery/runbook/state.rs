@@ -188,6 +188,9 @@ impl RunState {
                     order.push(step.clone());
                     RunStepState::new(kind, title, phase, time)
                 });
+                if let Some(asked) = step_state.consent_question() {
+                    step_state.answer_wait += duration_between(asked.first_asked_at, time);
+                }
                 (step_state.progress, step_state.attempts, step_state.attempt_started_at) =
                     (StepStatus::Running, *attempt, time);
                 // A new attempt asks its question again: an earlier refusal or timeout no longer applies.
@@ -413,6 +416,12 @@ impl RunStepState {
         self.undelivered = finished.undelivered.clone();
         let legacy_reason = finished.error.as_deref().filter(|_| finished.end == StepEnd::Skipped);
         self.skip_reason = finished.skip.or(legacy_reason.map(SkipReason::from_legacy_error));
+    }
+
+    /// The open question of a step that waits for approval to overwrite unsaved contents.
+    pub fn consent_question(&self) -> Option<&QuestionState> {
+        let may_overwrite = ["restore", "rescue"].contains(&self.kind.as_str());
+        self.question_state.as_ref().filter(|_| may_overwrite && self.progress == StepStatus::Waiting)
     }
 
     /// Whether it is a `database` step that has only shown what it would do.

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde_json::Value;
 
-use crate::runbook::model::{Phase, RunbookSchema, RunbookStep, StepAction, StepEffect};
+use crate::runbook::model::{RunbookStep, StepAction, StepEffect};
 use crate::runbook::record::{RunMode, StepEnd};
 use crate::runbook::state::{RunState, RunStepState, StepStatus};
 
@@ -54,7 +54,7 @@ pub(crate) fn bound_steps(state: &RunState) -> Vec<String> {
 }
 
 fn is_bound(state: &RunState, path: &str, known: &RunStepState) -> bool {
-    let Some((runbook, step)) = state.declared(path) else { return false };
+    let Some((_, step)) = state.declared(path) else { return false };
     // An escalation has had its turn. Only a failure handler is reached again.
     let owner = handler_owner(path).map(|owner| state.step_end(&owner));
     if known.progress == StepStatus::Ended(StepEnd::Skipped)
@@ -69,10 +69,6 @@ fn is_bound(state: &RunState, path: &str, known: &RunStepState) -> bool {
         (StepEffect::Machine, _) => true,
         // The message was left in the old machine's outbox.
         (_, StepAction::Notify(notify)) => notify.acknowledge.is_none() && known.undelivered.is_some(),
-        // Schema 1 never asked, and its commands before the recovery rarely leave anything on the machine.
-        (StepEffect::Unknown, _) if runbook.schema == RunbookSchema::V1 => {
-            is_done && (step.phase != Phase::Activation || names_host())
-        }
         (StepEffect::Unknown, _) => is_done,
         (StepEffect::Outside, _) => is_done && names_host(),
         (StepEffect::None, action) if action.is_question() => names_host(),

@@ -233,7 +233,8 @@ fn restore_through(scene: &Scene, entrance: EntryPoint, ask: RestoreArgs) -> Run
         PlanFile => scene.confirmed(&["plan", "apply", "plan.toml"], &trusted),
         BuiltPlan => scene.confirmed(&["plan", "apply", "built.plan"], &trusted),
         Runbook => scene.run_step(&format!(
-            "kind = 'restore'\npath = '{source}'\ntarget = '{target}'\ndelete = {}\ntrusted = {}\n",
+            "kind = 'restore'\npath = '{source}'\ntarget = '{target}'\noverwrite = 'if-changed'\n\
+             delete = {}\ntrusted = {}\n",
             ask.delete, ask.trusted
         )),
         Rescue => scene.confirmed(&["rescue", "--target", &scene.text("root")], &trusted),

@@ -144,7 +144,7 @@ fn end_run(
                 .warning(&format!("cannot update the repository: {}", Failure::from(&error).message()));
         }
     }
-    remove_sandboxes(context, runs, run, false);
+    remove_sandboxes(context, runs, run);
     if let Ok(LoadedRun { state, .. }) = runs.read(run) {
         let activity = runbook_events::activity(context, &state);
         runbook_events::report_unsuccessful_end(context, &activity, &state, RunEnd::Aborted);

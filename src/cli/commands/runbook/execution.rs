@@ -34,7 +34,7 @@ use crate::cli::commands::runbook::archive::{
 };
 use crate::cli::commands::runbook::library::{RunbookDirArgs, runbook_dir};
 use crate::cli::commands::runbook::outcome::report_outcome;
-use crate::cli::commands::runbook::prepare::{collect_inputs, confirm_drill, dry_run, require_key};
+use crate::cli::commands::runbook::prepare::{collect_inputs, dry_run, require_key};
 use crate::cli::commands::runbook::sync::SyncStatus;
 use crate::cli::commands::runbook::view::{RunView, listen};
 use crate::cli::values::{Choices, one_of};
@@ -67,11 +67,7 @@ pub struct RunbookRunArgs {
 
 const MODES: &Choices<RunMode> = &[
     ("live", RunMode::Live, "A real run"),
-    (
-        "drill",
-        RunMode::Drill,
-        "A rehearsal: messages say so, and in schema 2 it skips steps that can change something",
-    ),
+    ("drill", RunMode::Drill, "A rehearsal: messages say so, and it skips steps that can change something"),
 ];
 
 /// Polling interval for messages.
@@ -89,9 +85,6 @@ pub(crate) fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
     let runbooks = read::read_all(&texts);
     let may_ask = std::io::stdin().is_terminal() && !context.output.json;
     let inputs = collect_inputs(&runbooks[&args.runbook], &args.inputs, may_ask, context)?;
-    if args.mode == RunMode::Drill && may_ask && !args.dry_run {
-        confirm_drill(&args.runbook, &runbooks, context)?;
-    }
     let archive = if args.dry_run { None } else { archive_of_run(context, &args.execution) };
     let now = context.clock.now();
     let header = RunHeader {
@@ -201,7 +194,7 @@ pub(crate) fn execute_run(
     let (stop_reason, state) = result?;
     if matches!(stop_reason, StopReason::End(_)) || sync_status.is_taken_over() {
         services.close(&run);
-        remove_sandboxes(context, runs, &run, true);
+        remove_sandboxes(context, runs, &run);
     }
     if sync_status.is_taken_over() {
         runs.mark_taken_over(&run)?;

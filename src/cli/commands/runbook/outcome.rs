@@ -5,7 +5,6 @@ use context::exit::{CommandOutcome, CommandResult};
 use engine::base::error_kind::ErrorKind;
 use engine::text::escape;
 use recovery::runbook::engine::StopReason;
-use recovery::runbook::model::RunbookSchema;
 use recovery::runbook::record::{RunEnd, RunMode, StepEnd};
 use recovery::runbook::report::objectives::{ObjectiveReport, objectives, objectives_kind};
 use recovery::runbook::state::RunState;
@@ -49,10 +48,9 @@ pub(crate) fn report_outcome(
             "step {path} has proceeded without an answer, but a refusal from another machine could not be read"
         ));
     }
-    let is_new_schema = state.runbook().is_some_and(|runbook| runbook.schema == RunbookSchema::V2);
     let outcome = match stop_reason {
         StopReason::End(RunEnd::Done) => {
-            let doubt = (unanswered.is_some() && is_new_schema).then_some(ErrorKind::Partial);
+            let doubt = unanswered.map(|_| ErrorKind::Partial);
             objectives_kind(&objectives).or(doubt).map_or(CommandOutcome::Done, CommandOutcome::Reported)
         }
         StopReason::End(RunEnd::DoneWithFailures) if failed.is_empty() => {

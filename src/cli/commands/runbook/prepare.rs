@@ -10,7 +10,6 @@ use recovery::runbook::engine::plan;
 use recovery::runbook::model::{Runbook, StepAction};
 use recovery::runbook::read;
 use recovery::runbook::record::RunHeader;
-use recovery::runbook::rehearsal::describe_unguarded_steps;
 use serde_json::Value;
 
 /// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
@@ -64,26 +63,6 @@ pub(crate) fn collect_inputs(
         Err(Failure::usage(format!("runbook {} needs more inputs", runbook.name))
             .hint(missing.join("\n      ")))
     }
-}
-
-/// Asks before a drill of schema 1 really runs steps that can change something.
-pub(crate) fn confirm_drill(
-    name: &str,
-    runbooks: &BTreeMap<String, Runbook>,
-    context: &Context,
-) -> Result<(), Failure> {
-    let steps = describe_unguarded_steps(name, runbooks);
-    if steps.is_empty() {
-        return Ok(());
-    }
-    let question = format!("This drill really runs these steps: {}.\nContinue? [y/N] ", steps.join(", "));
-    let answer =
-        context.output.prompt(&question, "give each of them `drill = \"run\"` or `drill = \"skip\"`")?;
-    if ["y", "yes"].contains(&answer.to_lowercase().as_str()) {
-        return Ok(());
-    }
-    Err(Failure::new(ErrorKind::Waiting, "the drill was not started")
-        .hint("with schema = \"lifeboat.runbook/2\", a drill skips such steps"))
 }
 
 /// Refuses to start without a key if a step requires another one, since no approval could then be told apart.

@@ -11,7 +11,7 @@ use tokio::process::Command;
 use crate::store::ssh::SshOptions;
 use crate::store::ssh::address::SshAddress;
 use crate::store::ssh::command::{self, PROGRAM};
-use crate::sys::child::SECRET_VARIABLES;
+use crate::sys::secret_variables::secret_variables;
 
 /// A `Match exec` in the configuration may run anything.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ pub(crate) async fn options(address: &SshAddress, ssh_options: &SshOptions) -> V
     }
     let mut ssh = Command::new(PROGRAM);
     ssh.args(command::login_options(address, ssh_options)).args(["-G", "--", address.host.as_str()]);
-    for name in SECRET_VARIABLES {
+    for name in secret_variables() {
         ssh.env_remove(name);
     }
     let query = ssh.stdin(Stdio::null()).kill_on_drop(true).output();

@@ -17,7 +17,7 @@ use crate::store::ssh::SshOptions;
 use crate::store::ssh::address::{SshAddress, SshProtocol};
 use crate::store::ssh::command::{self, PROGRAM};
 use crate::store::ssh::error::RemoteError;
-use crate::sys::child::SECRET_VARIABLES;
+use crate::sys::secret_variables::secret_variables;
 
 const STDERR_TAIL_MAX_BYTES: usize = 4 << 10;
 const STDERR_TAIL_LINES: usize = 4;
@@ -68,7 +68,7 @@ impl SshProcess {
             .args(command::arguments(address, ssh_options, may_prompt))
             .kill_on_drop(true);
         ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        for name in SECRET_VARIABLES {
+        for name in secret_variables() {
             ssh.env_remove(name);
         }
         if !may_prompt {

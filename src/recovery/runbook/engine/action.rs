@@ -85,7 +85,8 @@ impl RunbookEngine<'_> {
             StepAction::Nested(nested) => return self.run_nested(scope, step, path, nested, &values),
             StepAction::Command(command) => {
                 prepare(&command.program, scope, &values, path, self.context.services).map(|prepared| {
-                    self.run_command(step, &prepared, &command.program.success_codes, command.output)
+                    let finished = program::run(&prepared, step.timeout, &self.stop);
+                    self.command_result(finished, &prepared, &command.program.success_codes, command.output)
                 })
             }
             StepAction::Http(http) => Ok(self.run_http(scope, step, &http.call, http.output, &values)),
@@ -101,19 +102,19 @@ impl RunbookEngine<'_> {
             | StepAction::Recover(_)
             | StepAction::Drill(_)
             | StepAction::Database(_)
-            | StepAction::Plan(_) => self.run_lifeboat(scope, step, path, &values),
+            | StepAction::Plan(_) => return self.run_with_consent(scope, step, path, &values),
         };
         Ok(result.unwrap_or_else(ActionResult::failed_permanently))
     }
 
-    pub(super) fn run_command(
+    pub(super) fn command_result(
         &self,
-        step: &RunbookStep,
+        finished: Result<CommandOutput, String>,
         prepared: &PreparedProgram,
         success_codes: &[i32],
         form: OutputForm,
     ) -> ActionResult {
-        match program::run(prepared, step.timeout, &self.stop) {
+        match finished {
             Err(why) => ActionResult::failed(redact(&why, &prepared.secrets)),
             Ok(finished) if finished.kill_reason == Some(KillReason::Interrupted) => {
                 ActionResult::Unfinished(StepFlow::Stop)

@@ -42,6 +42,19 @@ pub(crate) fn lifeboat_arguments(
     }
 }
 
+/// The option with which the command of `action` overwrites unsaved contents, once a person has approved that.
+pub(super) fn consent_option(action: &StepAction) -> Option<String> {
+    match action {
+        StepAction::Restore(_) => Some("--yes".to_owned()),
+        StepAction::Rescue(_) => Some(confirm_option()),
+        _ => None,
+    }
+}
+
+fn confirm_option() -> String {
+    format!("--confirm={}", process::host_name())
+}
+
 fn backup_arguments(backup: &BackupStep, render: Renderer<'_>) -> Result<Vec<String>, String> {
     let mut argv = vec!["backup".to_owned()];
     for job in &backup.jobs {
@@ -71,6 +84,7 @@ fn restore_arguments(
     }
     argv.extend(restore.verify.then(|| "--verify".to_owned()));
     argv.extend(restore.trust_removed_keys.then(|| "--trusted".to_owned()));
+    argv.extend(restore.overwrite.as_ref().map(|when| format!("--overwrite={when}")));
     argv.extend(restore.delete.then(|| "--delete".to_owned()));
     Ok(argv)
 }
@@ -97,7 +111,7 @@ fn rescue_arguments(
             argv.push(format!("--before={}", render(before)?));
         }
         argv.push(format!("--target={}", render(&rescue.target)?));
-        argv.push(format!("--confirm={}", process::host_name()));
+        argv.extend(rescue.overwrite.then(confirm_option));
     }
     Ok(argv)
 }

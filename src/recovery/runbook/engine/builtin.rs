@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use engine::base::time::Timestamp;
+use engine::sys::command::CommandOutput;
 use engine::sys::file::absolute;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -13,7 +14,7 @@ use crate::runbook::engine::arguments::lifeboat_arguments;
 use crate::runbook::engine::program::{self, PreparedProgram};
 use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::expr::TextTemplate;
-use crate::runbook::model::{OutputForm, RunbookSchema, RunbookStep, StepAction};
+use crate::runbook::model::{OutputForm, RunbookStep, StepAction};
 use crate::runbook::record::RecoveryPoint;
 use crate::runbook::rehearsal::StepTreatment;
 
@@ -23,13 +24,15 @@ const DOCUMENT_MAX_BYTES: usize = 16 << 20;
 const SUMMARY_MAX_BYTES: usize = 4000;
 
 impl RunbookEngine<'_> {
+    /// Runs the command, with the option `consent` if there is one. Returns its result and, if it has stopped for lack of
+    /// consent, its message about the unsaved contents.
     pub(super) fn run_lifeboat(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: &str,
-        values: &Value,
-    ) -> Result<ActionResult, String> {
+        (values, consent): (&Value, Option<String>),
+    ) -> Result<(ActionResult, Option<String>), String> {
         let (snapshot, pinned) = (step.action.snapshot(), self.pinned_snapshot(step, path));
         let render = |template: &TextTemplate| match &pinned {
             Some(id) if snapshot.is_some_and(|snapshot| std::ptr::eq(snapshot, template)) => Ok(id.clone()),
@@ -37,24 +40,27 @@ impl RunbookEngine<'_> {
         };
         let run = values["run"]["id"].as_str().unwrap_or_default();
         let wanted = self.restore_target(step, values)?;
-        let sandbox = match scope.treatment(step) {
+        let staged = match scope.treatment(step) {
             StepTreatment::Sandbox => {
                 let is_in_place =
                     matches!(&step.action, StepAction::Restore(restore) if restore.target.is_none());
-                Some(self.context.services.sandbox(run, path, wanted.as_deref().filter(|_| !is_in_place))?)
+                Some(self.context.services.stage(run, path, wanted.as_deref().filter(|_| !is_in_place))?)
             }
             _ => None,
         };
         let as_text = |dir: &PathBuf| dir.to_string_lossy().into_owned();
         let mut arguments =
-            lifeboat_arguments(&step.action, values, sandbox.as_ref().map(as_text).as_deref(), &render)?;
+            lifeboat_arguments(&step.action, values, staged.as_ref().map(as_text).as_deref(), &render)?;
         if matches!(&step.action, StepAction::Plan(plan) if plan.subcommand == "apply") {
             arguments.push(format!("--once={}", self.idempotency_key(path)));
         }
-        if snapshot.is_some() && scope.runbook.schema == RunbookSchema::V2 {
+        if snapshot.is_some() && step.requires_unambiguous_snapshot {
             arguments.push("--unambiguous".into());
         }
-        let is_discarded = sandbox.is_none() && arguments[0] == "drill";
+        if arguments[0] == "rescue" {
+            arguments.push("--unattended".into());
+        }
+        arguments.extend(consent);
         let repository = step.repository.as_ref().map(render).transpose()?;
         arguments.push("--json".into());
         let mut invocation = self.context.services.lifeboat_invocation(&arguments, repository.as_deref());
@@ -65,15 +71,21 @@ impl RunbookEngine<'_> {
         // permanent data loss that `recover` reports.
         let accepted_codes: &[_] =
             if matches!(step.action, StepAction::Recover(_)) { &[0, 4, 6] } else { &[0, 3, 5, 6] };
-        Ok(match self.run_command(step, &prepared, accepted_codes, OutputForm::Text) {
+        let finished = program::run(&prepared, step.timeout, &self.stop);
+        let unsaved = finished.as_ref().ok().and_then(unsaved_message);
+        let result = match self.command_result(finished, &prepared, accepted_codes, OutputForm::Text) {
             ActionResult::Succeeded(done) => {
-                // The last line is the JSON result; earlier lines report progress.
-                let text = done.output.as_str().unwrap_or_default();
-                let document = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
+                let mut text = done.output.as_str().unwrap_or_default().to_owned();
+                let mut target = wanted.as_ref().map(as_text);
+                if let Some(staged) = &staged {
+                    let dir = as_text(&self.context.services.unstage(run, path)?);
+                    text = text.replace(&as_text(staged), &dir);
+                    target = Some(dir);
+                }
+                let document = last_document(&text);
                 let recovery_point =
                     document.as_ref().and_then(recovery_point).filter(|_| step.action.restores());
                 let output = document.map_or_else(|| Value::from(tail(text.trim())), trim_output);
-                let target = sandbox.or(wanted).filter(|_| !is_discarded).as_ref().map(as_text);
                 ActionResult::Succeeded(ActionOutput { output, target, recovery_point, ..done })
             }
             // Do not retry: a command-line, repository or key error would only recur.
@@ -81,7 +93,8 @@ impl RunbookEngine<'_> {
                 ActionResult::Failed { error, status, decided_by: by, may_retry: false }
             }
             other => other,
-        })
+        };
+        Ok((result, unsaved))
     }
 
     /// Where a `restore` or `rescue` step puts its files in a live run.
@@ -116,6 +129,17 @@ impl RunbookEngine<'_> {
             id + &repeated.map(|answer| format!("#{answer}")).unwrap_or_default()
         })
     }
+}
+
+/// A command's JSON result, which is its last line. Earlier lines report progress.
+fn last_document(output: &str) -> Option<Value> {
+    serde_json::from_str(output.lines().last()?).ok()
+}
+
+/// The message of a command that has changed nothing, because it would have overwritten unsaved contents. It lists them.
+fn unsaved_message(finished: &CommandOutput) -> Option<String> {
+    let error = last_document(&finished.text()).filter(|_| !finished.is_success())?;
+    error["message"].as_str().filter(|_| error["unsaved"].is_object()).map(str::to_owned)
 }
 
 /// The time of the data that a command's JSON result says it has restored.

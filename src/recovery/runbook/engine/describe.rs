@@ -119,7 +119,7 @@ fn program(program: &ProgramSpec, values: &Value) -> Vec<String> {
             let name = argv.next().unwrap_or_default();
             lines.push(format!("run {}", Invocation::new(name, argv).display()));
         }
-        Executable::Script { text, shell } => {
+        Executable::Script { text, shell, .. } => {
             lines.push(
                 shell.as_ref().map_or("run a script:".into(), |shell| format!("run a script with {shell}:")),
             );

@@ -12,7 +12,7 @@ use crate::runbook::engine::program::{self, redact, resolve};
 use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::expr::TextTemplate;
 use crate::runbook::expr::encode::TextSyntax;
-use crate::runbook::model::{HttpCall, OutputForm, RunbookSchema, RunbookStep};
+use crate::runbook::model::{HttpCall, OutputForm, RunbookStep};
 use crate::runbook::request::RequestPart;
 
 /// How much of a response is searched for the expected text.
@@ -68,7 +68,7 @@ impl RunbookEngine<'_> {
         }
         if let Some(body) = RequestPart::body(call, scope.runbook, values) {
             let has_type = call.headers.iter().any(|header| header.name.eq_ignore_ascii_case("content-type"));
-            if scope.runbook.schema == RunbookSchema::V2 && body.syntax == TextSyntax::Json && !has_type {
+            if body.syntax == TextSyntax::Json && !has_type {
                 request = request.header("content-type", "application/json");
             }
             request.body = encode(body)?.into_bytes();

@@ -8,6 +8,7 @@ mod action;
 mod arguments;
 mod builtin;
 mod condition;
+mod consent;
 mod describe;
 mod http;
 mod log;
@@ -39,7 +40,7 @@ pub use crate::runbook::engine::redo::is_occupied;
 pub(crate) use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{
-    NestedRunbook, Runbook, RunbookFailurePolicy, RunbookSchema, RunbookStep, StepAction, StepEffect,
+    NestedRunbook, Runbook, RunbookFailurePolicy, RunbookStep, StepAction, StepEffect,
 };
 use crate::runbook::order::order_steps;
 use crate::runbook::record::{OperatorAction, RunEnd, RunbookRecord, StepEnd};
@@ -149,7 +150,7 @@ impl RunbookEngine<'_> {
         match flow {
             StepFlow::Continue => {
                 let undelivered = self.undelivered_messages();
-                let has_failures = (scope.runbook.schema == RunbookSchema::V2 && !undelivered.is_empty())
+                let has_failures = !undelivered.is_empty()
                     || self
                         .log
                         .with_state(|state| state.has_failed_steps() || !state.incomplete_steps().is_empty());

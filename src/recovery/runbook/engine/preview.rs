@@ -93,7 +93,7 @@ impl Planner<'_> {
     ) {
         let values = scope.template_values(self.state, step);
         let drill = match (scope.treatment(step), &step.drill, &step.action) {
-            _ if scope.drill_rules.is_none() => None,
+            _ if !scope.is_drill => None,
             (StepTreatment::Skip, ..) => Some("left out".to_owned()),
             (StepTreatment::SkipByDefault, ..) => Some("left out, because it can change something".to_owned()),
             (StepTreatment::Sandbox, ..) => Some(

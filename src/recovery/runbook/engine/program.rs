@@ -8,12 +8,13 @@ use engine::base::monitor::Interrupt;
 use engine::base::secret::SecretText;
 use engine::sys::command::{ChildInput, CommandOutput, Invocation};
 use engine::sys::meta::owners::OwnerCache;
-use engine::sys::process::find_by_environment;
+use engine::sys::process::{find_by_environment, uid_and_gid};
+use monitoring::notify::model::SecretSource;
 use serde_json::Value;
 
 use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::expr::TextTemplate;
-use crate::runbook::model::{Executable, NamedValue, ProgramSpec, RunbookSchema, TextOrSecret, is_shell};
+use crate::runbook::model::{Executable, NamedValue, ProgramSpec, TextOrSecret};
 use crate::runbook::services::RunServices;
 
 /// Maximum bytes of output that a step keeps.
@@ -21,8 +22,6 @@ pub(crate) const OUTPUT_MAX_BYTES: usize = 64 << 10;
 /// The placeholder that replaces secrets in output.
 const REDACTED: &str = "[secret]";
 const BASH: &str = "/bin/bash";
-/// Shares the script's first line, so that the shell's line numbers stay right.
-const PIPEFAIL_IF_SUPPORTED: &str = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";
 
 /// A program that is ready to run.
 pub(crate) struct PreparedProgram {
@@ -46,8 +45,10 @@ pub(crate) fn prepare(
     services: &dyn RunServices,
 ) -> Result<PreparedProgram, String> {
     let render = |template: &TextTemplate| template.render(values);
-    let mut invocation = match &program.executable {
-        Executable::Script { text, shell } => script_invocation(text, shell.as_deref(), scope.runbook.schema),
+    let invocation = match &program.executable {
+        Executable::Script { text, shell, prelude } => {
+            Invocation::new(shell.as_deref().unwrap_or(default_shell()), ["-c", &format!("{prelude}{text}")])
+        }
         Executable::Arguments(arguments) => {
             let argv = arguments.iter().map(render).collect::<Result<Vec<String>, String>>()?;
             let mut argv = argv.into_iter();
@@ -55,6 +56,7 @@ pub(crate) fn prepare(
             Invocation::new(program, argv)
         }
     };
+    let mut invocation = invocation.without_secrets();
     let (variables, secrets) = variables(program, scope, values, path, services)?;
     invocation.environment.variables.extend(variables);
     if let Some(directory) = &program.directory {
@@ -65,21 +67,23 @@ pub(crate) fn prepare(
         let group = program.group.as_ref().map(render).transpose()?;
         invocation.user = Some(resolve_uid_gid(&render(user)?, group.as_deref())?);
     }
+    if invocation.user.is_some_and(|(uid, _)| uid != uid_and_gid().0) {
+        // Another account gets only those of the runbook's secrets that its step names.
+        let names = scope.runbook.secrets.iter().filter_map(|secret| match &secret.value {
+            SecretSource::Variable(name) => Some(OsString::from(name)),
+            _ => None,
+        });
+        invocation.environment.removed_variables.extend(names);
+    }
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
     let stdin = program.stdin.as_ref().map(render).transpose()?;
     Ok(PreparedProgram { invocation, stdin, secrets })
 }
 
-/// In schema 2, a script stops at a command that fails, also within a pipeline. Debian's /bin/sh has no pipefail, so
-/// bash is the default where it exists; the shells of systems without it, such as BusyBox's, have pipefail too.
-fn script_invocation(text: &str, shell: Option<&str>, schema: RunbookSchema) -> Invocation {
-    let is_strict = schema == RunbookSchema::V2;
-    let shell = shell.unwrap_or(if is_strict && Path::new(BASH).exists() { BASH } else { "/bin/sh" });
-    if is_strict && is_shell(shell) {
-        Invocation::new(shell, ["-e", "-c", &format!("{PIPEFAIL_IF_SUPPORTED}{text}")])
-    } else {
-        Invocation::new(shell, ["-c", text])
-    }
+/// Debian's /bin/sh has no pipefail, so bash is the default where it exists. The shells of systems without it, such as
+/// BusyBox's, have pipefail too.
+fn default_shell() -> &'static str {
+    if Path::new(BASH).exists() { BASH } else { "/bin/sh" }
 }
 
 type Variables = Vec<(OsString, OsString)>;

@@ -35,6 +35,17 @@ impl RunbookEngine<'_> {
         if self.question_state(path).is_some_and(|question| result_from_answers(&question).is_none()) {
             self.request_answer(step, path, policy, values);
         }
+        self.await_decision(scope, step, path, (policy, reached_nobody))
+    }
+
+    /// Waits until answers or a timeout decide the question that has been recorded.
+    pub(super) fn await_decision(
+        &self,
+        scope: &RunbookScope<'_>,
+        step: &RunbookStep,
+        path: &str,
+        (policy, reached_nobody): (&AnswerPolicy, bool),
+    ) -> Result<ActionResult, RunbookError> {
         loop {
             let Some(question) = self.question_state(path) else {
                 return Ok(ActionResult::failed_permanently("the step's question is missing"));
@@ -96,7 +107,7 @@ impl RunbookEngine<'_> {
         };
         match render_question(step, policy, &|template| self.render_for_people(scope, template, values)) {
             Ok(mut ask) => {
-                if ask.kind == QuestionKind::Manual && scope.is_harmless_drill() && step.drill.is_none() {
+                if ask.kind == QuestionKind::Manual && scope.is_drill && step.drill.is_none() {
                     ask.question.insert_str(0, "In this drill, go through it, but change nothing: ");
                 }
                 self.log.write(RunbookRecord::Asked { step: path.to_owned(), ask })?;

@@ -138,7 +138,7 @@ impl RunbookEngine<'_> {
                     _ => return Some("the database, if it exists".to_owned()),
                 }
             }
-            StepAction::Rescue(_) if scope.drill_rules.is_some() => return None,
+            StepAction::Rescue(_) if scope.is_drill => return None,
             _ if scope.treatment(step) == StepTreatment::Sandbox => return None,
             _ => self.restore_target(step, values).ok()??,
         };

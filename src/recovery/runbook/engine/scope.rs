@@ -4,7 +4,7 @@ use engine::text::format::utc;
 use serde_json::{Map, Value, json};
 
 use crate::runbook::expr::{NameReference, TextTemplate};
-use crate::runbook::model::{Runbook, RunbookSchema, RunbookStep};
+use crate::runbook::model::{Runbook, RunbookStep};
 use crate::runbook::record::RunMode;
 use crate::runbook::rehearsal::{StepTreatment, treatment};
 use crate::runbook::state::RunState;
@@ -17,14 +17,12 @@ pub(crate) struct RunbookScope<'a> {
     pub prefix: String,
     pub inputs: Map<String, Value>,
     pub depth: u32,
-    /// The schema whose rules a drill follows here; `None` in a live run.
-    pub drill_rules: Option<RunbookSchema>,
+    pub is_drill: bool,
 }
 
 impl<'a> RunbookScope<'a> {
     pub(crate) fn top(runbook: &'a Runbook, inputs: Map<String, Value>, mode: RunMode) -> Self {
-        let drill_rules = (mode == RunMode::Drill).then_some(runbook.schema);
-        Self { runbook, prefix: String::new(), inputs, depth: 0, drill_rules }
+        Self { runbook, prefix: String::new(), inputs, depth: 0, is_drill: mode == RunMode::Drill }
     }
 
     /// The scope of the `runbook` that the step at `path` runs.
@@ -34,17 +32,17 @@ impl<'a> RunbookScope<'a> {
         path: &str,
         inputs: Map<String, Value>,
     ) -> RunbookScope<'n> {
-        let drill_rules = self.drill_rules.map(|outer| outer.max(runbook.schema));
-        RunbookScope { runbook, prefix: format!("{path}/"), inputs, depth: self.depth + 1, drill_rules }
+        RunbookScope {
+            runbook,
+            prefix: format!("{path}/"),
+            inputs,
+            depth: self.depth + 1,
+            is_drill: self.is_drill,
+        }
     }
 
     pub(crate) fn treatment(&self, step: &RunbookStep) -> StepTreatment {
-        self.drill_rules.map_or(StepTreatment::Run, |schema| treatment(step, schema))
-    }
-
-    /// Whether this is a drill that skips steps by default.
-    pub(crate) fn is_harmless_drill(&self) -> bool {
-        self.drill_rules == Some(RunbookSchema::V2)
+        if self.is_drill { treatment(step) } else { StepTreatment::Run }
     }
 
     pub(crate) fn path(&self, step: &RunbookStep) -> String {

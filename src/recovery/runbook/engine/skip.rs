@@ -84,7 +84,7 @@ fn skipped_source(
     has_condition_failed: bool,
 ) -> Option<String> {
     let is_for_people = step.action.is_question() || matches!(step.action, StepAction::Notify(_));
-    if !scope.is_harmless_drill() || (is_for_people && !has_condition_failed) {
+    if !scope.is_drill || (is_for_people && !has_condition_failed) {
         return None;
     }
     let is_result =
@@ -105,5 +105,5 @@ fn skipped_source(
 
 fn is_skipped_by_drill(state: &RunState, scope: &RunbookScope<'_>, id: &str) -> bool {
     let path = format!("{}{id}", scope.prefix);
-    scope.is_harmless_drill() && state.steps.get(&path).is_some_and(RunStepState::is_skipped_by_drill)
+    scope.is_drill && state.steps.get(&path).is_some_and(RunStepState::is_skipped_by_drill)
 }

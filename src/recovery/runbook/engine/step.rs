@@ -143,7 +143,7 @@ impl RunbookEngine<'_> {
     }
 
     /// Records that the step begins, and returns where its effect will lie.
-    fn record_intent(
+    pub(super) fn record_intent(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,

@@ -65,7 +65,11 @@ impl RunServices for TestServices {
         to.iter().all(|to| to != "nobody")
     }
 
-    fn sandbox(&self, _run: &str, path: &str, _wanted: Option<&Path>) -> Result<PathBuf, String> {
+    fn stage(&self, _run: &str, path: &str, _wanted: Option<&Path>) -> Result<PathBuf, String> {
+        Ok(Path::new("/staged").join(path))
+    }
+
+    fn unstage(&self, _run: &str, path: &str) -> Result<PathBuf, String> {
         Ok(Path::new("/sandbox").join(path))
     }
 
@@ -356,7 +360,7 @@ fn a_drill_marks_redirects_and_leaves_out() {
         + &tell("moved", "drill = { redirect = [\"trainer\"] }")
         + &tell("muted", "drill = \"suppress\"")
         + &mark("skipped", "drill = \"skip\"")
-        + &mark("done", "");
+        + &mark("done", "drill = \"run\"");
     let run = world.begin(&body, RunMode::Drill, &[]);
     world.go_on(&run, &Blind, false);
     let told = world.services.told.lock().unwrap();

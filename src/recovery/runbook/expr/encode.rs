@@ -14,18 +14,18 @@ use minijinja::{Error, ErrorKind};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::runbook::expr::{NameReference, TextTemplate, environment, error_message, tokens};
+use crate::runbook::expr::{TextTemplate, environment, error_message, tokens};
 
 /// The characters besides letters and digits that never need percent-encoding (RFC 3986, section 2.3).
 const UNRESERVED: &[u8] = b"-._~";
-/// The filters whose result needs no further encoding.
-const ENCODING_FILTERS: [&str; 7] = ["safe", "urlencode", "tojson", "escape", "e", "int", "length"];
 
 /// The syntax of the text that a template produces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TextSyntax {
     Plain,
     Url,
+    /// A URL whose values are inserted as they are until its query or fragment begins.
+    UrlQuery,
     Json,
     /// `application/x-www-form-urlencoded`.
     Form,
@@ -68,7 +68,8 @@ impl TextSyntax {
                 ValuePosition::UrlComponent
             }
             Self::Url => ValuePosition::UrlHost,
-            Self::Form => ValuePosition::UrlComponent,
+            Self::UrlQuery if !text.contains(['?', '#']) => ValuePosition::Verbatim,
+            Self::UrlQuery | Self::Form => ValuePosition::UrlComponent,
             Self::Json if ends_inside_string(text) => ValuePosition::JsonString,
             Self::Json => ValuePosition::JsonValue,
             Self::Xml => ValuePosition::XmlText,
@@ -186,42 +187,13 @@ impl TextTemplate {
         });
         Self { text: expanded.unwrap_or_else(|| self.text.clone()), span: self.span.clone() }
     }
-
-    /// The first placeholder whose value `render_as` would encode and `render` would not. `is_text` says whether a name
-    /// can have any text as its value.
-    pub(crate) fn first_unencoded(
-        &self,
-        syntax: TextSyntax,
-        is_text: impl Fn(&NameReference) -> bool,
-    ) -> Option<&str> {
-        let (mut before, mut end) = (String::new(), 0);
-        for tag in tokens::of_template(&self.text).ok()? {
-            before += &self.text[end..tag.span.start];
-            end = tag.span.end;
-            if !tag.is_placeholder {
-                continue;
-            }
-            let placeholder = &self.text[tag.span];
-            let is_encoded =
-                matches!(tag.tokens[..], [.., "|", filter] if ENCODING_FILTERS.contains(&filter));
-            let position = syntax.position_after(&before);
-            if !is_encoded
-                && !matches!(position, ValuePosition::Verbatim | ValuePosition::UrlHost)
-                && Self::of(placeholder).references().is_ok_and(|names| names.iter().any(&is_text))
-            {
-                return Some(placeholder);
-            }
-            before += "x";
-        }
-        None
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::TextSyntax::{self, Form, Json, Plain, Url, Xml};
+    use super::TextSyntax::{self, Form, Json, Plain, Url, UrlQuery, Xml};
     use crate::runbook::expr::TextTemplate;
 
     fn render(syntax: TextSyntax, text: &str) -> Result<String, String> {
@@ -245,6 +217,11 @@ mod tests {
                 Url,
                 "http://h/{% set q %}?q={{ why }}{% endset %}{{ q }}{{ n if not yes }}",
                 format!("http://h/?q={percent}"),
+            ),
+            (
+                UrlQuery,
+                "http://{{ host }}/{{ base }}?q={{ why }}",
+                format!("http://h:1/http://h:1/v1?q={percent}"),
             ),
             (Form, "q={{ why }}&n={{ n }}", format!("q={percent}&n=7")),
             (

@@ -16,8 +16,6 @@ const TAGS_MAX: usize = 100;
 pub(super) struct TemplateTag<'t> {
     /// The byte range in the template, including the delimiters.
     pub span: Range<usize>,
-    /// True for `{{ … }}`.
-    pub is_placeholder: bool,
     /// Words, quoted strings and single other characters.
     pub tokens: Vec<&'t str>,
 }
@@ -42,7 +40,7 @@ pub(super) fn of_template(template: &str) -> Result<Vec<TemplateTag<'_>>, String
                 tokens.pop_if(|last| ["-", "+"].contains(last));
                 let span = template.len() - rest.len() - 1..template.len() - behind.len();
                 let is_raw = !is_placeholder && tokens == ["raw"];
-                tags.push(TemplateTag { span, is_placeholder, tokens });
+                tags.push(TemplateTag { span, tokens });
                 if is_raw { behind.split_once("endraw").map_or("", |(_, behind)| behind) } else { behind }
             }
             Some('#') => rest.split_once("#}").map_or("", |(_, behind)| behind),

@@ -1,7 +1,7 @@
 //! Finds semantic errors in runbooks, before they cause trouble in an emergency.
 
 mod names;
-mod schemas;
+mod pitfalls;
 mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +44,7 @@ pub fn lint(name: &str, source: &str, context: &LintContext) -> (Runbook, Vec<Di
     findings.extend(check_step_references(&runbook, &steps));
     findings.extend(check_cycles(&runbook));
     findings.extend(names::check(&runbook));
-    findings.extend(schemas::check(&runbook, context.is_strict));
+    findings.extend(pitfalls::check(&runbook, context.is_strict));
     findings.extend(secrets::check(&runbook, source));
     for step in &steps {
         findings.extend(check_step(step, context));

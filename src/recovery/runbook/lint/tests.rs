@@ -177,7 +177,7 @@ fn names_outside_are_held_against_a_configuration_where_there_is_one() {
 }
 
 #[test]
-fn schema_1_is_warned_of_what_schema_2_does_by_itself() {
+fn requests_are_tried_and_an_unknown_filter_does_not_keep_schema_1_from_starting() {
     let post = |keys: &str| {
         format!(
             "[inputs.why]\n[inputs.n]\ntype = 'integer'\n[[step]]\nid = 'a'\nkind = 'http'\nmethod = 'POST'\n{keys}\n"
@@ -188,20 +188,9 @@ fn schema_1_is_warned_of_what_schema_2_does_by_itself() {
         let relevant = findings.iter().filter(|finding| !finding.message.contains("never used"));
         relevant.map(|finding| (finding.is_warning, finding.message.clone())).collect::<Vec<_>>()
     };
-    for (keys, expected) in [
-        ("url = 'http://h/'", Some("a drill really runs step a")),
-        ("drill = 'skip'\nurl = 'http://h/?q={{ inputs.why }}'", Some("inserts {{ inputs.why }} as it is")),
-        ("drill = 'run'\nurl = 'http://h/'\nbody = '{\"a\": \"{{ inputs.why }}\"}'", Some("as it is")),
-        (
-            "drill = 'run'\nurl = '{{ inputs.why }}/{{ run.id }}/{{ inputs.n }}?q={{ inputs.why | urlencode }}'",
-            None,
-        ),
-        ("drill = 'run'\nurl = 'http://h/'\nbody = '{\"a\": {{ inputs.why | tojson }}}'", None),
-    ] {
-        let found = lint_as("1", &post(keys));
-        let is_expected = |text| matches!(&found[..], [(true, message)] if message.contains(text));
-        assert!(expected.map_or(found.is_empty(), is_expected), "{keys}: {found:?}");
-        assert_eq!(lint_as("2", &post(keys)), [], "{keys}");
+    for schema in ["1", "2"] {
+        let keys = "url = 'http://h/?q={{ inputs.why }}'\nbody = '{\"a\": \"{{ inputs.why }}\"}'";
+        assert_eq!(lint_as(schema, &post(keys)), []);
     }
     let broken = lint_as("2", &post("url = 'http://h/'\nbody = '{\"a\": \"{{ inputs.why | tojson }}\"}'"));
     assert!(broken[0].1.contains("does not yield valid JSON"), "{broken:?}");
@@ -214,8 +203,6 @@ fn schema_1_is_warned_of_what_schema_2_does_by_itself() {
     assert!(has_errors(
         &lint("r", &format!("{HEAD}{unknown}"), &LintContext { is_strict: true, ..LintContext::default() }).1
     ));
-    let second = "[[step]]\nid = 'a'\nkind = 'approval'\nquestion = '?'\ntimeout = '1h'\nother_key = true\n";
-    assert_eq!((lint_as("1", second)[0].0, lint_as("2", second).len()), (false, 0));
 }
 
 #[test]

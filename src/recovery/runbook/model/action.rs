@@ -6,6 +6,7 @@ use std::time::Duration;
 use monitoring::notify::event::EventSeverity;
 use serde::{Deserialize, Serialize};
 
+use crate::runbook::expr::encode::TextSyntax;
 use crate::runbook::expr::{BoolExpression, TextTemplate};
 use crate::runbook::model::{NamedValue, RunbookStep};
 
@@ -199,7 +200,12 @@ pub enum Executable {
     /// A program and its arguments; no shell is involved.
     Arguments(Vec<TextTemplate>),
     /// A shell script. Values are passed as environment variables, never interpolated.
-    Script { text: String, shell: Option<String> },
+    Script {
+        text: String,
+        shell: Option<String>,
+        /// Sets the shell's options. It shares the script's first line, so that the shell's line numbers stay right.
+        prelude: &'static str,
+    },
 }
 
 /// A value that may be a secret.
@@ -221,6 +227,8 @@ pub struct HttpStep {
 pub struct HttpCall {
     pub method: String,
     pub url: TextTemplate,
+    /// Which of the values in `url` are encoded.
+    pub(crate) url_syntax: TextSyntax,
     pub headers: Vec<NamedValue<TextOrSecret>>,
     pub body: Option<TextTemplate>,
     /// Statuses that mean success; if empty, any 2xx.
@@ -305,6 +313,8 @@ pub struct RestoreStep {
     pub target: Option<TextTemplate>,
     /// Read everything back and compare it.
     pub verify: bool,
+    /// The value of `restore --overwrite`, which is consent to lose unsaved contents.
+    pub overwrite: Option<String>,
     /// Delete files that are not in the snapshot.
     pub delete: bool,
     /// Trust snapshots whose key has been removed.
@@ -325,6 +335,8 @@ pub struct RescueStep {
     pub before: Option<TextTemplate>,
     /// The target directory; `/` for the running system.
     pub target: TextTemplate,
+    /// Overwrite files without waiting for an approval.
+    pub overwrite: bool,
     /// Trust snapshots whose key has been removed.
     pub trust_removed_keys: bool,
 }

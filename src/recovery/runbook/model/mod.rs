@@ -23,24 +23,12 @@ pub use crate::runbook::model::action::{
 };
 pub(crate) use crate::runbook::model::expressions::Evaluable;
 
-/// The value of a runbook's `schema` key. A default changes only with it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RunbookSchema {
-    /// A drill runs every step, and values are inserted into requests as they are.
-    #[default]
-    V1,
-    V2,
-}
-
-impl RunbookSchema {
-    pub(crate) const NAMES: &'static [&'static str] = &["lifeboat.runbook/1", "lifeboat.runbook/2"];
-}
-
 #[derive(Clone, Debug, Default)]
 pub struct Runbook {
     /// The runbook's name, taken from its file name.
     pub name: String,
-    pub schema: RunbookSchema,
+    /// Whether the file has schema 1. Only lint asks; see `read::migrate`.
+    pub is_migrated: bool,
     pub title: String,
     /// The runbook's purpose and when to use it.
     pub description: String,
@@ -135,6 +123,8 @@ pub struct RunbookStep {
     pub action: StepAction,
     /// Overrides the run's repository, for an action that is a command of Lifeboat.
     pub repository: Option<TextTemplate>,
+    /// Whether the step fails if the name of its snapshot fits several hosts or jobs.
+    pub requires_unambiguous_snapshot: bool,
     /// Steps that must be done before this one.
     pub needs: Vec<NamedValue<()>>,
     /// The condition for running the step; `None` if it always runs.
@@ -150,7 +140,7 @@ pub struct RunbookStep {
     pub idempotent: Option<bool>,
     /// Tests whether the step completed, if a crash has left it in doubt.
     pub check: Option<StepCondition>,
-    /// `None` leaves it to the kind and the schema; see `rehearsal`.
+    /// `None` leaves it to the kind; see `rehearsal`.
     pub drill: Option<DrillPolicy>,
     /// `None` leaves it to the kind; see `take_over`.
     pub effect: Option<StepEffect>,

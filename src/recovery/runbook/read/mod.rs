@@ -3,6 +3,7 @@
 //! Parsing continues after an error, so that all of them are reported at once. `lint` finds other errors, such as
 //! missing names, cycles and unencrypted secrets.
 
+mod migrate;
 mod reader;
 mod step;
 
@@ -17,9 +18,9 @@ use support::schema::values::integer;
 use toml::de::DeValue;
 
 use crate::runbook::expr::{TextTemplate, is_name};
-use crate::runbook::model::{InputKind, NamedValue, Phase, Runbook, RunbookInput, RunbookSchema};
+use crate::runbook::model::{InputKind, NamedValue, Phase, Runbook, RunbookInput};
 use crate::runbook::read::reader::{TableReader, entry_template};
-use crate::runbook::schema::FILE;
+use crate::runbook::schema::{FILE, SCHEMA_1};
 
 /// Maximum size of a runbook file, in bytes.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;
@@ -37,10 +38,6 @@ pub fn read(name: &str, source: &str) -> (Runbook, Vec<Diagnostic>) {
     let file = TableReader { table: document.get_ref(), span: 0..0, label: "the runbook".into() };
     let mut runbook = Runbook {
         name: name.to_owned(),
-        schema: match file.string("schema") {
-            Some(schema) if schema == RunbookSchema::NAMES[1] => RunbookSchema::V2,
-            _ => RunbookSchema::V1,
-        },
         title: file.string("title").unwrap_or_default(),
         description: file.string("description").unwrap_or_default(),
         owner: file.string("owner"),
@@ -64,6 +61,9 @@ pub fn read(name: &str, source: &str) -> (Runbook, Vec<Diagnostic>) {
     }
     if listed_tables(file.get("step")).is_empty() {
         diagnostics.push(Diagnostic::at(0..0, "the runbook has no steps").expected("at least one [[step]]"));
+    }
+    if file.string("schema").as_deref() == Some(SCHEMA_1) {
+        migrate::migrate_schema_1(&mut runbook);
     }
     (runbook, diagnostics)
 }

@@ -8,12 +8,13 @@ use support::schema::diagnostic::Diagnostic;
 use toml::de::DeValue;
 
 use crate::runbook::expr::TextTemplate;
+use crate::runbook::expr::encode::TextSyntax;
 use crate::runbook::model::{
     AnswerPolicy, ApprovalStep, BackupStep, ChoiceStep, CommandStep, DatabaseStep, DrillPolicy, DrillStep,
     EvidenceForm, Executable, HttpCall, HttpStep, ManualStep, NamedValue, NestedRunbook, NotifyStep,
     OnTimeout, OutputForm, Phase, ProgramSpec, RecoverStep, RescueStep, RestorePlanStep, RestoreStep,
     RunbookFailurePolicy, RunbookStep, StepAction, StepCondition, StepEffect, StepRetry, TextOrSecret,
-    WaitStep,
+    WaitStep, is_shell,
 };
 use crate::runbook::read::reader::{TableReader, entry_template};
 use crate::runbook::read::templates;
@@ -23,6 +24,8 @@ use crate::runbook::schema::sole_value;
 const DEPTH_MAX: u32 = 4;
 /// The default interval for polling a condition.
 const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Makes a shell stop at a command that fails, also within a pipeline.
+const STOP_AT_FAILURE: &str = "set -e; (set -o pipefail) 2>/dev/null && set -o pipefail; ";
 
 type DiagnosticSink<'m> = &'m mut Vec<Diagnostic>;
 
@@ -75,6 +78,7 @@ fn read_step(
             _ => None,
         },
         repository: table.template("repository"),
+        requires_unambiguous_snapshot: true,
         action: read_action(&kind, &table, phase, depth, diagnostics)?,
         id: id.name,
         span: id.span,
@@ -125,6 +129,7 @@ fn read_action(
             names: table.templates("names"),
             before: table.template("before"),
             target: text("target"),
+            overwrite: table.bool("overwrite").unwrap_or(false),
             trust_removed_keys: table.bool("trusted").unwrap_or(false),
         }),
         "recover" => StepAction::Recover(RecoverStep { as_of: table.template("as_of") }),
@@ -232,6 +237,7 @@ fn read_restore(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) ->
         path: table.template("path"),
         target,
         verify: table.bool("verify").unwrap_or(true),
+        overwrite: table.string("overwrite"),
         delete: table.bool("delete").unwrap_or(false),
         trust_removed_keys: table.bool("trusted").unwrap_or(false),
     })
@@ -275,6 +281,7 @@ fn read_http_call(table: &TableReader<'_, '_>, url: TextTemplate) -> HttpCall {
     HttpCall {
         method: table.string("method").unwrap_or("GET".into()),
         url,
+        url_syntax: TextSyntax::Url,
         headers: read_settings(table, "headers"),
         body: table.template("body"),
         expected_statuses: table.integers("expect"),
@@ -286,7 +293,11 @@ fn program(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Opti
     let arguments = table.templates("run");
     let executable = match (arguments.is_empty(), table.string("script")) {
         (false, None) => Executable::Arguments(arguments),
-        (true, Some(text)) => Executable::Script { text, shell: table.string("shell") },
+        (true, Some(text)) => {
+            let shell = table.string("shell");
+            let prelude = if shell.as_deref().is_none_or(is_shell) { STOP_AT_FAILURE } else { "" };
+            Executable::Script { text, shell, prelude }
+        }
         _ => {
             let message = format!("{} needs either `run` or `script`", table.label);
             diagnostics.push(Diagnostic::at(table.span.clone(), message));

@@ -10,7 +10,7 @@ use engine::base::hex;
 use engine::base::time::Timestamp;
 use serde::Serialize;
 
-use crate::runbook::model::{Phase, RunbookSchema, StepEffect};
+use crate::runbook::model::{Phase, StepEffect};
 use crate::runbook::record::{KeyIdentity, OperatorAnswer, RunEnd, RunMode, RunbookRecord, StepEnd};
 use crate::runbook::report::objectives::{ObjectiveReport, RunPart, objectives};
 pub use crate::runbook::report::text::{document, format_entry};
@@ -281,7 +281,7 @@ fn gaps(run: &LoadedRun, objectives: &[ObjectiveReport]) -> Vec<String> {
         if let Some(why) = not_notified.or_else(|| step.output.get("not_told")?.as_str()) {
             gaps.push(format!("step {path} did not reach everybody: {why}"));
         }
-        if is_left_behind(state, path, step) {
+        if is_left_behind(state, step) {
             gaps.push(format!("step {path} ran on {}, and was not repeated on {}", step.host, state.host));
         }
         if step.has_timed_out() {
@@ -310,13 +310,9 @@ fn gaps(run: &LoadedRun, objectives: &[ObjectiveReport]) -> Vec<String> {
 }
 
 /// Whether the step's effect lies, or may lie, on another machine than the run's last one.
-fn is_left_behind(state: &RunState, path: &str, step: &RunStepState) -> bool {
-    let was_not_asked = || {
-        step.decided_by.is_none()
-            && state.declared(path).is_some_and(|(of, _)| of.schema == RunbookSchema::V1)
-    };
+fn is_left_behind(state: &RunState, step: &RunStepState) -> bool {
     step.progress == StepStatus::Ended(StepEnd::Done)
         && step.host != state.host
         && (step.effect == Some(StepEffect::Machine)
-            || (step.effect == Some(StepEffect::Unknown) && was_not_asked()))
+            || (step.effect == Some(StepEffect::Unknown) && step.decided_by.is_none()))
 }

@@ -13,7 +13,7 @@ use engine::base::time::Timestamp;
 use engine::text::format::seconds;
 use serde::Serialize;
 
-use crate::runbook::model::{Phase, Runbook, RunbookSchema, StepAction};
+use crate::runbook::model::{Phase, Runbook, StepAction};
 use crate::runbook::record::{RunEnd, RunMode, StepEnd};
 use crate::runbook::report::{is_dry_run, is_omitted, was_due};
 use crate::runbook::state::{RunState, RunStepState, StepStatus, duration_between};
@@ -116,11 +116,8 @@ impl<'a> RunPart<'a> {
         let is_needless = is_over
             && recovery_steps.peek().is_some()
             && !recovery_steps.any(|(_, step)| was_due(step) || step.is_skipped_by_drill());
-        // A drill leaves steps out on purpose, and schema 1 promised no judgement.
-        let is_required = is_over
-            && !is_needless
-            && self.state.header.mode == RunMode::Live
-            && self.runbook.schema == RunbookSchema::V2;
+        // A drill leaves steps out on purpose.
+        let is_required = is_over && !is_needless && self.state.header.mode == RunMode::Live;
         let step = self.prefix.strip_suffix('/');
         let report =
             |objective, name: &str, limit: Duration, (measured, result): (Option<Duration>, CheckResult)| {

@@ -183,11 +183,11 @@ fn an_approval_with_other_key_takes_neither_the_starters_key_nor_one_key_twice_n
 }
 
 #[test]
-fn in_schema_2_a_message_that_never_arrives_is_a_failure_of_the_run() {
-    for (world, end) in [(World::new(), RunEnd::Done), (World::of_schema_2(), RunEnd::DoneWithFailures)] {
+fn a_message_that_never_arrives_is_a_failure_of_the_run() {
+    for world in [World::new(), World::of_schema_2()] {
         let (reached, state) =
             world.run("[[step]]\nid = 'a'\nkind = 'notify'\nto = 'nobody'\nmessage = 'm'\n");
-        assert_eq!(reached, StopReason::End(end));
+        assert_eq!(reached, StopReason::End(RunEnd::DoneWithFailures));
         assert_eq!(state.undelivered, ["step a did not reach everybody: there is no such contact"]);
     }
 }

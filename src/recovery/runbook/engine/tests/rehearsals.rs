@@ -1,4 +1,4 @@
-//! Drills of schema 2: what they skip, what they still do, and what they report.
+//! Drills: what they skip, what they still do, and what they report.
 
 use super::*;
 
@@ -26,8 +26,8 @@ fn whatever_can_change_something_is_skipped_unless_it_opts_in_also_in_nested_run
     assert_eq!((state.status_label(), world.effects()), ("done", vec!["chosen".to_owned()]));
     let commands = [
         "plan build p --json",
-        "restore latest --target=/sandbox/files --verify --delete --unambiguous --json",
-        "drill --keep=/sandbox/hosts --json",
+        "restore latest --target=/staged/files --verify --delete --unambiguous --json",
+        "drill --keep=/staged/hosts --json",
         "database restore latest --replace --dry-run --unambiguous --json",
         "recover --if-versioned --json",
     ];

@@ -26,10 +26,10 @@ fn exchange(world: &World, keys: &str, response: &str) -> (String, Option<StepEn
 }
 
 #[test]
-fn a_json_body_is_declared_as_such_in_schema_2() {
-    for (world, is_declared) in [(World::new(), false), (World::of_schema_2(), true)] {
+fn a_json_body_is_declared_as_such() {
+    for world in [World::new(), World::of_schema_2()] {
         let (head, _) = exchange(&world, "method = 'POST'; body = '{\"a\": 1}'", "");
-        assert_eq!(head.contains("content-type: application/json"), is_declared, "{head}");
+        assert!(head.contains("content-type: application/json"), "{head}");
     }
 }
 
