@@ -26,6 +26,8 @@ keys! {
         /// Keep this many of the newest snapshots.
         keep_last: Option<u32> = ValueKind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
         /// Keep all snapshots younger than this, such as 14d or 1y6mo.
+        ///
+        /// In a configured policy with rules for hours to years, the default is 7d, or the days of `keep_daily` if fewer.
         keep_within: Option<KeepWithin>
             => #[arg(long, value_name = "INTERVAL", value_parser = KeepWithin::parse_argument)],
         /// Keep the newest snapshot of each of N hours, or of each hour within an interval such as 2d.
@@ -106,6 +108,12 @@ impl SchemaValue for KeepWithin {
 }
 
 impl RetentionSettings {
+    /// The policy of a job or a fleet with these settings.
+    pub fn job_policy(&self) -> RetentionPolicy {
+        self.policy().with_whole_days()
+    }
+
+    /// Only the rules that are written.
     pub fn policy(&self) -> RetentionPolicy {
         let periods = [
             (RetentionPeriod::Hour, self.keep_hourly),
@@ -119,6 +127,7 @@ impl RetentionSettings {
             ignores_data_loss: false,
             includes_imported: false,
             last: self.keep_last,
+            recent: None,
             within: self.keep_within.map(|within| within.interval),
             periods: periods.into_iter().filter_map(|(period, keep)| Some((period, keep?))).collect(),
             tags: self.keep_tags.clone(),

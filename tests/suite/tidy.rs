@@ -38,7 +38,7 @@ const LAYERS: &[(&str, &[&[&str]])] = &[
             &["bootstrap", "ci_runner", "database_server", "inventory", "notify"],
             &["finish", "kit", "runbook"],
             &["status"],
-            &["backup", "drill", "forget", "rescue", "schedule"],
+            &["backup", "drill", "forget", "keys", "purge", "rescue", "schedule"],
             &["setup"],
         ],
     ),

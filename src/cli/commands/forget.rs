@@ -12,8 +12,8 @@ use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
 use engine::text::format;
 use engine::text::table::TextTable;
-use operations::forget::plan::{ForgetScope, GroupPlan, forget_scope};
-use operations::forget::{ForgetOptions, forget};
+use operations::forget::plan::{GroupPlan, forget_scope};
+use operations::forget::{ForgetOptions, ForgetScope, forget};
 use operations::notify::{self, Activity};
 use serde::Serialize;
 
@@ -23,8 +23,12 @@ use crate::cli::commands::prune;
 ///
 /// Applies a retention policy separately to the snapshots of each job on each host; snapshots without a job
 /// are grouped by host and sources. A job's configured policy covers only this machine, unless --host or the
-/// job's `retention_hosts` lists other hosts. The policy of [fleet.NAME] covers other hosts. A policy on the command
-/// line covers all hosts. Each output line says why a snapshot is kept, or which newer one is kept instead.
+/// job's `retention_hosts` lists other hosts. The policy of [fleet.NAME] covers other hosts. Configured rules for
+/// hours to years also keep every snapshot of the last 7 days, unless `keep_within` is set or `keep_daily` is lower.
+/// Each output line says why a snapshot is kept, or which newer one is kept instead.
+///
+/// A policy on the command line covers this machine, or the hosts named with --host. It asks before it forgets a
+/// snapshot that a job's policy keeps; without a terminal or --yes, it exits with status 13 and forgets nothing.
 ///
 /// Forgotten snapshots are hidden at once. `lifeboat prune` frees their space; until then, `lifeboat
 /// undelete` recovers them. For safety, a policy forgets nothing if it would keep nothing, or if the job is
@@ -41,7 +45,8 @@ use crate::cli::commands::prune;
 pub struct Args {
     /// Configured jobs, or snapshots: `latest`, `latest@HOST`, or an id prefix
     ///
-    /// By default, all jobs and fleets that have a policy; with a policy on the command line, all snapshots.
+    /// By default, all jobs and fleets that have a policy; with a policy on the command line, all snapshots of
+    /// this machine.
     #[arg(value_name = "JOB|SNAP")]
     pub names: Vec<String>,
 
@@ -57,7 +62,7 @@ pub struct Args {
     #[arg(long)]
     pub force: bool,
 
-    /// Apply the policy to imported snapshots too, which are otherwise always kept
+    /// Apply the policy only to imported snapshots, which are otherwise always kept
     #[arg(long)]
     pub imported: bool,
 
@@ -78,6 +83,10 @@ pub struct Args {
     #[arg(long)]
     pub prune: bool,
 
+    /// Do not ask before forgetting snapshots that a job's policy keeps
+    #[arg(long)]
+    pub yes: bool,
+
     /// The policy, instead of the configuration's.
     #[command(flatten)]
     pub policy: RetentionSettings,
@@ -95,7 +104,7 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let args = &request!(args => ForgetOptions {
-        names, host, fleet, force, imported, simulate, dry_run, prune, policy
+        names, host, fleet, force, imported, simulate, dry_run, prune, yes, policy
     });
     let show = |groups: &[GroupPlan], count| show(context, groups, count, args);
     let scope = forget_scope(args, context);

@@ -41,11 +41,14 @@ pub enum KeyCommand {
     })]
     Add(KeyAddArgs),
 
-    /// Remove a key: it no longer opens the repository, and its future snapshots are invalid
+    /// Remove a key: it cannot read new backups, and its future snapshots are invalid
+    ///
+    /// Its owner may have kept the repository's keys, so they are rotated, as by `lifeboat key rotate`: export them
+    /// again afterwards. If the rotation fails, the key is still removed, the command exits with status 3, and
+    /// `lifeboat status` shows a problem until `lifeboat key rotate` succeeds.
     ///
     /// Snapshots already signed with the key are kept; forget any that you do not trust. Backups no longer reuse
     /// data that the key stored, and store that data again, unless `lifeboat check --read-data` has verified it.
-    /// The former owner may have kept the repository's keys: if the key was stolen, also run `lifeboat key rotate`.
     /// The last restorer slot cannot be removed. Exits with status 6 if a replica was unreachable: it keeps the
     /// slot until this machine's next backup, or until `lifeboat replica sync` runs on any machine.
     #[command(after_help = examples! {
@@ -62,8 +65,7 @@ pub enum KeyCommand {
     /// be read with the old keys, even by somebody who has stolen them. Exported keys do not open new data:
     /// export them again. An interrupted run changes nothing, and can be repeated.
     #[command(after_help = examples! {
-        "lifeboat key remove laptop": "First remove the key of a stolen laptop.",
-        "lifeboat key rotate": "Then rotate, so that the stolen key cannot read new data.",
+        "lifeboat key rotate": "Keep a lost export of the keys from reading new data.",
     })]
     Rotate,
 
@@ -136,7 +138,7 @@ pub struct KeyRemoveArgs {
     #[arg(value_name = "SLOT", required = true)]
     pub slots: Vec<String>,
 
-    /// Only remove the slot: the key was replaced, and everything that it signed and stored remains valid
+    /// Only remove the slot, and do not rotate: the key was replaced, and everything that it signed and stored remains valid
     #[arg(long)]
     pub not_stolen: bool,
 }

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use config::model::JobSettings;
 use config::values::{parse_duration, parse_size};
-use context::Context;
 use context::epochs::lock_epochs;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::sole_copies;
-use context::{opening, replicas, versions};
+use context::{Context, RepositoryChoice, opening, replicas, versions};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
@@ -22,8 +21,9 @@ use engine::maintain::replicas::catch_up;
 use engine::repo::open::Repository;
 use engine::sys::process;
 use engine::text::{escape, format};
-use monitoring::health::record::{ReplicaHealth, RunMetrics};
+use monitoring::health::record::ReplicaHealth;
 use operations::notify::{self, Activity};
+use operations::purge;
 use operations::setup::waiting_hosts;
 use support::schema::values::parse_percent;
 
@@ -40,6 +40,9 @@ const BACKUP_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 /// Deletes forgotten snapshots and all data that only they, or interrupted backups, needed. Backups, restores
 /// and checks can run at the same time. After an interruption, the next run continues, on any machine.
 ///
+/// After `lifeboat rewrite --exclude`, it repacks every pack with unneeded data, which needs a restorer's key. It
+/// exits with status 3 if removed data may still be stored, and says where.
+///
 /// If a backup that began earlier is still running, this command exits early, and the next run continues.
 /// Nothing is deleted while a snapshot or any data it needs is missing or unreadable, or while a required
 /// replica is unreachable.
@@ -49,8 +52,7 @@ const BACKUP_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
     "lifeboat prune": "Free the space of forgotten snapshots and interrupted backups.",
     "lifeboat prune --max-unused 5% --max-repack 50G":
         "Also repack partly used packs, reading at most 50 GiB.",
-    "lifeboat prune --max-unused 0%": "After `lifeboat rewrite`: delete everything that was removed.",
-    "lifeboat prune --max-time 2h": "The same, but stop after two hours; the next run continues.",
+    "lifeboat prune --max-time 2h": "Stop after two hours; the next run continues.",
 })]
 pub struct Args {
     /// Show what would be freed, and delete nothing
@@ -144,7 +146,7 @@ pub(crate) fn dry_run_in(
         assumed: forgotten.to_vec(),
         ..Args::default()
     };
-    prune_repository(context, repository, &args, &mut RunMetrics::default())
+    prune_repository(context, (repository, None), &args, &mut Activity::default())
 }
 
 fn prune_and_notify(
@@ -163,8 +165,9 @@ fn prune_and_notify(
             sole_copies::ensure_none_absent(context, &choice, &repository)?;
             waiting_hosts::ensure_all_moved(&choice, &repository, context)?;
         }
-        let outcome = prune_repository(context, &repository, args, &mut activity.metrics)?;
-        if outcome == CommandOutcome::Reported(ErrorKind::Partial) {
+        let changed = (!args.dry_run).then_some(&choice);
+        let outcome = prune_repository(context, (&repository, changed), args, activity)?;
+        if outcome == CommandOutcome::Reported(ErrorKind::Partial) && activity.findings.is_empty() {
             activity.findings =
                 "some packs were not repacked: the store is too full, or still bills for them".into();
         }
@@ -173,11 +176,12 @@ fn prune_and_notify(
     if args.dry_run { work(&mut activity.clone()) } else { notify::run_and_report(context, activity, work) }
 }
 
+/// Prunes `repository`. Its `choice` is `None` in a dry run, which records nothing.
 fn prune_repository(
     context: &Context,
-    repository: &Repository,
+    (repository, choice): (&Repository, Option<&RepositoryChoice>),
     args: &Args,
-    metrics: &mut RunMetrics,
+    Activity { metrics, findings, .. }: &mut Activity,
 ) -> CommandResult {
     let _lock = if args.dry_run { None } else { lock_epochs(repository)? };
     let progress = context.output.progress();
@@ -247,6 +251,8 @@ fn prune_repository(
     let client = repository.client();
     let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     metrics.replicas = state.map(|state| state.replicas.iter().map(ReplicaHealth::from).collect());
+    let leftovers = choice.map(|choice| purge::after_prune(context, choice, repository, &report)).unwrap_or_default();
+    leftovers.iter().for_each(|finding| context.output.warning(finding));
     if let Some(pack) = report.damaged.first() {
         let text = format!("pack {pack} is damaged, so any other copies of its data were kept");
         context.output.warning(&format!("{text}; run `lifeboat check --read-data`"));
@@ -256,6 +262,11 @@ fn prune_repository(
         context
             .output
             .warning("the store was too full for repacking; run this again, perhaps with --max-repack");
+        return Ok(CommandOutcome::Reported(ErrorKind::Partial));
+    }
+    if !leftovers.is_empty() {
+        *findings = leftovers.join("\n");
+        replicas::warn(context, client, None);
         return Ok(CommandOutcome::Reported(ErrorKind::Partial));
     }
     // With `--max-unused 0%`, the user may rely on a removed secret being gone from the store.

@@ -21,6 +21,8 @@ use engine::repo::status::protections;
 use engine::store::client::Client;
 use engine::sys::clock::SystemClock;
 use engine::text::{escape, format};
+use operations::purge;
+use operations::status::health;
 use serde::Serialize;
 
 /// Maximum number of removed paths printed per snapshot.
@@ -32,19 +34,20 @@ const PATHS_SHOWN: usize = 10;
 /// host, job and times but a new id, and then the old one is forgotten. A snapshot without a match is not
 /// changed. The names of the files are removed as well. Only a hash of each name is kept, so that a restore
 /// with --delete does not delete the file. If the exclude patterns of a backup contain the name of a file,
-/// that name stays. Copies of a file stay too, and so do its other hard links; a warning names the links.
+/// that name stays. Copies of a file stay too. The command exits with status 3 if another hard link keeps the
+/// contents, or if disks of a rotation still need the same command.
 ///
-/// The data itself stays in the repository, and holders of a restorer's key can read it there, until
-/// `lifeboat prune --max-unused 0%` has run; a plain `prune` keeps it if it is stored together with data that
-/// is still needed. Copies in other repositories, and older versions that a bucket keeps, are not changed. If
-/// it was a secret, change the secret too, and exclude the file from future backups.
+/// The next `lifeboat prune` with a restorer's key, on any machine, deletes the data itself; until then, `lifeboat
+/// status` shows a problem. That prune repacks every pack with unneeded data, so it may read much of the repository.
+/// Copies in other repositories are not changed. If it was a secret, change the secret too, and exclude the file
+/// from future backups.
 ///
 /// A maintainer's key is enough. Protected snapshots are refused.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat rewrite --all --exclude /home/anna/.ssh --dry-run": "Which snapshots have it?",
     "lifeboat rewrite --all --exclude /home/anna/.ssh": "Remove it from all of them.",
-    "lifeboat prune --max-unused 0%": "Afterwards: remove the data from the repository.",
+    "lifeboat prune": "Afterwards: remove the data from the repository.",
     "lifeboat rewrite latest@web1 --tag before-upgrade": "Tag a snapshot.",
     "lifeboat rewrite 4f1c2a77 --untag test --tag keep": "Replace one tag with another.",
 })]
@@ -83,6 +86,12 @@ struct RewriteOutput {
     dry_run: bool,
     snapshots: Vec<RewriteRow>,
     unmatched_patterns: Vec<String>,
+}
+
+impl RewriteOutput {
+    fn has_removed(&self) -> bool {
+        !self.dry_run && self.snapshots.iter().any(|row| row.removed.count > 0)
+    }
 }
 
 #[derive(Serialize)]
@@ -141,6 +150,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     } else if !context.output.json {
         print_result(context, &document)?;
     }
+    if document.has_removed() {
+        health::update_view_or_warn(context, repository, &context.repository(None)?.title());
+    }
     let links = result?;
     for path in links.iter().take(PATHS_SHOWN) {
         context.output.warning(&format!(
@@ -151,7 +163,16 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.warning(&format!("{} such hard links remain in total", links.len()));
     }
     finished?;
-    outcome(context, args, &document, repository.client())
+    let mut other_disks = None;
+    if args.all && !args.dry_run && !args.exclude.is_empty() {
+        other_disks = purge::after_rewrite_of_all(context, &args.exclude, document.has_removed())?;
+    }
+    other_disks.iter().for_each(|finding| context.output.warning(finding));
+    let is_left = other_disks.is_some() || !links.is_empty() && !args.dry_run;
+    Ok(match outcome(context, args, &document, repository.client())? {
+        CommandOutcome::Done if is_left => CommandOutcome::Reported(ErrorKind::Partial),
+        outcome => outcome,
+    })
 }
 
 /// Fails if any of `snapshots` is protected, because rewriting a snapshot forgets the original.
@@ -232,12 +253,8 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
             format::pluralize(changed, "snapshot", "snapshots")
         ));
     }
-    let has_removed = document.snapshots.iter().any(|row| row.removed.count > 0);
-    if has_removed && !document.dry_run {
-        text.push_str(
-            "holders of a restorer's key can still read what was removed, until `lifeboat prune \
-             --max-unused 0%` has run; copies in other repositories have it as well\n",
-        );
+    if document.has_removed() {
+        text.push_str("the next `lifeboat prune` deletes the removed data; copies in other repositories keep it\n");
     }
     if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
 }

@@ -6,6 +6,9 @@
 //! first, so that flooding a repository with new snapshots cannot push out the good old ones. A few that the
 //! limit has held back for a month go first, or a steady stream of backups would keep them forever.
 //!
+//! Calendar rules alone would forget the backup from before a mistake on the night after it. So a job's policy also
+//! keeps its last days whole; see [`RetentionPolicy::with_whole_days`].
+//!
 //! Three kinds of snapshot are kept but otherwise ignored, so that they cannot displace good ones: those that a
 //! wrong clock has dated in the future, those that a running garbage collection may yet invalidate, and those that
 //! have missed the write quorum.
@@ -27,6 +30,8 @@ use crate::text::zone::Zone;
 
 /// Number of newest snapshots that are always kept when the policy uses intervals.
 const NEWEST_KEPT_MIN: usize = 3;
+/// Number of days for which a job's calendar rules keep every snapshot.
+const WHOLE_DAYS: u32 = 7;
 const PROTECTED: &str = "protected";
 /// One run may always forget this many snapshots, even if that exceeds the percentage limit.
 const FORGET_LIMIT_MIN: usize = 10;
@@ -93,6 +98,9 @@ pub struct RetentionPolicy {
     pub last: Option<u32>,
     /// Keep all snapshots younger than this.
     pub within: Option<CalendarInterval>,
+    /// Keep all snapshots younger than this. Unlike `within`, it only adds to other rules, and so needs none of the
+    /// safeguards for intervals.
+    pub recent: Option<CalendarInterval>,
     /// Keep one snapshot per period.
     pub periods: BTreeMap<RetentionPeriod, KeepRule>,
     /// Keep all snapshots with any of these tags.
@@ -114,6 +122,20 @@ impl RetentionPolicy {
             && self.within.is_none()
             && self.periods.values().all(KeepRule::is_none)
             && self.tags.is_empty()
+    }
+
+    /// The policy for a job: calendar rules also keep every snapshot of the last seven days, or of as many days as
+    /// the daily rule covers if those are fewer. A policy that sets `within` stays as it is.
+    pub fn with_whole_days(self) -> Self {
+        if self.within.is_some() || self.periods.values().all(KeepRule::is_none) {
+            return self;
+        }
+        let recent = match self.periods.get(&RetentionPeriod::Day) {
+            Some(KeepRule::Count(days @ 1..WHOLE_DAYS)) => CalendarInterval::of_days(*days),
+            Some(KeepRule::Within(interval)) if interval.is_shorter_than_days(WHOLE_DAYS) => *interval,
+            _ => CalendarInterval::of_days(WHOLE_DAYS),
+        };
+        Self { recent: Some(recent), ..self }
     }
 
     pub fn has_intervals(&self) -> bool {
@@ -251,7 +273,7 @@ impl<'a> PolicyEvaluation<'a> {
             if snapshot.is_unacknowledged {
                 reasons.push("not counted until the required replicas have it".into());
             }
-            if let Some(within) = &self.policy.within
+            if let Some(within) = self.policy.within.or(self.policy.recent)
                 && position.created.seconds >= within.start_before(self.now, self.zone)
             {
                 reasons.push(format!("within {within}"));
@@ -507,6 +529,23 @@ mod tests {
     }
 
     #[test]
+    fn a_jobs_calendar_rules_keep_the_last_days_whole() {
+        let twice_a_day = every(DAY / 2, 60);
+        let now = twice_a_day[59].time.seconds;
+        let first_whole = |policy: RetentionPolicy| {
+            let kept = kept(&policy.with_whole_days(), &twice_a_day, now - 1);
+            (0..59).rev().take_while(|at| kept.contains(at)).last()
+        };
+        for (daily, first) in [("14", 45), ("30d", 45), ("0", 45), ("3", 53), ("36h", 55)] {
+            let rules = [(RetentionPeriod::Day, daily), (RetentionPeriod::Year, "1")];
+            assert_eq!(first_whole(policy(&rules)), Some(first), "{daily}");
+        }
+        let within = CalendarInterval::parse("0d").ok();
+        assert_eq!(first_whole(RetentionPolicy { within, ..policy(&[(RetentionPeriod::Year, "1")]) }), Some(56));
+        assert_eq!(first_whole(RetentionPolicy { last: Some(1), ..policy(&[]) }), Some(58));
+    }
+
+    #[test]
     fn nothing_is_forgotten_by_an_empty_policy() {
         let daily = every(DAY, 30);
         for empty in [
@@ -579,7 +618,7 @@ mod tests {
     #[test]
     fn a_bare_m_is_refused_and_intervals_follow_the_calendar() {
         assert!(CalendarInterval::parse("3m").unwrap_err().contains("`mo`"));
-        for (text, shown) in [("14d", "14d"), ("1y6mo", "1y6mo"), ("2w", "14d"), ("90min", "1h30min")] {
+        for (text, shown) in [("14d", "14d"), ("1y6mo", "1y6mo"), ("2w", "14d"), ("90min", "1h30min"), ("0h", "0d")] {
             assert_eq!(CalendarInterval::parse(text).unwrap().to_string(), shown);
         }
         for wrong in ["", "d", "1", "1x", "-1d", "99999999999y", "2000y"] {

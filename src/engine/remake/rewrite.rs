@@ -2,7 +2,7 @@
 //!
 //! The new snapshots are stored before the old ones are forgotten. A run that is interrupted in between
 //! leaves both, and the same command then finds the new ones and forgets the old. Contents are not read, so a
-//! maintainer's key is enough.
+//! maintainer's key is enough. The decision that forgets them asks the next prune to purge the removed data.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::vec::IntoIter;
@@ -108,6 +108,8 @@ pub struct Rewriter<'a> {
     /// Results for processed directories, keyed by path and chunks. Snapshots share most directories.
     tree_cache: HashMap<[u8; 16], Option<Box<ChangedTree>>>,
     replaced: Vec<SnapshotId>,
+    /// True if one of them has lost files.
+    has_removed: bool,
     /// The [`link_key`] of every removed file that has one.
     removed_links: HashSet<[u8; 16]>,
 }
@@ -136,6 +138,7 @@ impl<'a> Rewriter<'a> {
             rules,
             tree_cache,
             replaced,
+            has_removed: false,
             removed_links,
         })
     }
@@ -225,13 +228,14 @@ impl<'a> Rewriter<'a> {
         let new = committed?.map(|new| new.id).or(existing);
         if new.is_some() {
             self.replaced.push(old.id);
+            self.has_removed |= removed.count > 0;
         }
         Ok(RewriteResult { new_snapshot: new, removed, tags })
     }
 
     /// Forgets the old versions of rewritten snapshots. Call it even if the run has failed.
     pub fn finish(self) -> Result<(), RemakeError> {
-        self.target.forget(self.replaced)
+        self.target.forget_with_purge(self.replaced, self.has_removed)
     }
 
     fn tags_of(&self, old: &Snapshot) -> Vec<String> {

@@ -123,11 +123,16 @@ impl<'a> RemakeTarget<'a> {
 
     /// Forgets snapshots that new ones replace.
     pub(crate) fn forget(&self, snapshots: Vec<SnapshotId>) -> Result<(), RemakeError> {
+        self.forget_with_purge(snapshots, false)
+    }
+
+    /// Like [`Self::forget`]. If `needs_purge`, the next prune deletes every byte that only they had.
+    pub(crate) fn forget_with_purge(&self, snapshots: Vec<SnapshotId>, needs_purge: bool) -> Result<(), RemakeError> {
         if snapshots.is_empty() {
             return Ok(());
         }
         let (client, keyring) = (self.repository.client(), self.repository.keyring());
-        let new = Decisions::read(client, keyring)?.forget(&snapshots);
+        let new = Decisions::read(client, keyring)?.forget(&snapshots).with_purge(needs_purge);
         write_decision(client, keyring, new, self.context.clock.now())?;
         Ok(())
     }

@@ -82,7 +82,13 @@ impl HealthReport {
                 );
             }
         }
+        for view in inputs.views.iter().filter(|view| view.awaits_purge) {
+            let text = "data that `rewrite` has removed is still stored".to_owned();
+            let command = format!("lifeboat prune --repo {}", shell(&view.repository));
+            problems.push(HealthProblem::new(&view.repository, text, command));
+        }
         for rotation in &inputs.rotations {
+            problems.extend(rotation.purge_problem());
             let check = self.repository(&rotation.repository).and_then(|one| one.last_check.as_ref());
             problems.extend(
                 rotation.problem(check.is_some_and(|check| check.outcome == EventOutcome::Damage), self.time),

@@ -44,6 +44,9 @@ pub struct RotatingDisk {
     pub suspects: BTreeSet<String>,
     /// For a replica: true if the last backup or sync with this disk has left it behind, as when it is full.
     pub is_incomplete: bool,
+    /// The commands that delete from this disk what `rewrite` has removed while it was away.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub purge_commands: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -217,6 +220,13 @@ impl RotationStatus {
         let mut rows: Vec<DiskHealth> = self.rotation.in_use().map(row).collect();
         rows.sort_by(|one, other| one.name.cmp(&other.name));
         rows
+    }
+
+    /// Reports a disk that still has data that `rewrite` has removed from another.
+    pub(crate) fn purge_problem(&self) -> Option<HealthProblem> {
+        let (disk, command) = self.rotation.in_use().find_map(|disk| Some((disk, disk.purge_commands.first()?)))?;
+        let text = format!("{} still has data that `rewrite` has removed; connect it", disk.name);
+        Some(HealthProblem::new(&self.repository, text, command.clone()).acknowledgeable())
     }
 
     /// Reports damage or missing backups that a run with another disk would hide; otherwise an overdue swap.

@@ -43,6 +43,9 @@ pub struct RepositoryView {
     /// The required replicas that lacked this machine's newest snapshot.
     #[serde(default)]
     pub stale_replicas: Vec<String>,
+    /// True if data that `rewrite` has removed was still stored.
+    #[serde(default)]
+    pub awaits_purge: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -21,22 +21,29 @@ pub(crate) struct FleetRetention {
     repository: String,
     inputs: HealthInputs,
     entries: Vec<ExpectedJob>,
+    /// The jobs that this host has reported, and that this configuration lacks.
+    unconfigured: Vec<ExpectedJob>,
 }
 
 impl FleetRetention {
-    /// `None` if all `groups` are this machine's, which avoids the requests on a single-host repository.
+    /// `None` if all `groups` are this machine's, which avoids the requests on a single-host repository. If the run
+    /// `may_overrule` policies, their jobs must be configured too: otherwise only the host's report shows a policy.
     pub(crate) fn read(
         context: &Context,
         (repository, job): (&Repository, Option<&JobSettings>),
         groups: &[SnapshotGroup],
+        may_overrule: bool,
     ) -> Result<Option<Self>, Failure> {
         let (inputs, name) = (health::collect_inputs(context, false)?, context.repository(job)?.title());
-        if groups.iter().all(|group| group.host == inputs.host) {
+        let jobs = &context.settings()?.job;
+        let is_unknown = |group: &SnapshotGroup| group.job.as_ref().is_some_and(|job| !jobs.contains_key(job));
+        if groups.iter().all(|group| group.host == inputs.host && !(may_overrule && is_unknown(group))) {
             return Ok(None);
         }
-        let mut entries = inputs.host_list(&health::query_view(repository, &name)?.0);
-        entries.retain(|entry| !inputs.is_own(entry));
-        Ok(Some(Self { repository: name, inputs, entries }))
+        let all = inputs.host_list(&health::query_view(repository, &name)?.0);
+        let (mut unconfigured, entries): (Vec<_>, Vec<_>) = all.into_iter().partition(|entry| inputs.is_own(entry));
+        unconfigured.retain(|entry| !jobs.contains_key(&entry.job));
+        Ok(Some(Self { repository: name, inputs, entries, unconfigured }))
     }
 
     /// The entry of the group's job. Backups without a job use any entry of their host.
@@ -57,6 +64,16 @@ impl FleetRetention {
         self.entry(group)
             .and_then(|entry| entry.mute.as_ref())
             .is_some_and(|rest| rest.state != MuteKind::Paused)
+    }
+
+    /// Whether the group's job is still in use, and has a retention policy.
+    pub(crate) fn reports_policy(&self, group: &SnapshotGroup) -> bool {
+        let is_its_entry = |entry: &&ExpectedJob| {
+            (entry.host == group.title || entry.host == group.host) && group.job.as_ref() == Some(&entry.job)
+        };
+        self.entries.iter().chain(&self.unconfigured).filter(is_its_entry).any(|entry| {
+            entry.retention.is_some() && entry.mute.as_ref().is_none_or(|mute| mute.state == MuteKind::Paused)
+        })
     }
 
     /// The age at which the group's job is overdue, by its own objective.

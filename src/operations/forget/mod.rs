@@ -1,7 +1,10 @@
 //! Applies the policies of jobs and of a fleet to their snapshots. `maintain::retention` evaluates each group.
+//!
+//! A run that would forget what a job's policy keeps needs consent.
 
 mod fleet;
 pub mod plan;
+mod policy;
 mod skipped;
 
 use std::collections::HashSet;
@@ -10,6 +13,7 @@ use std::time::Duration;
 use config::model::JobSettings;
 use config::retention::RetentionSettings;
 use context::Context;
+use context::consent::{self, Question};
 use context::exit::{CommandResult, Failure};
 use context::opening;
 use engine::base::ids::SnapshotId;
@@ -19,9 +23,19 @@ use engine::repo::open::Repository;
 use engine::repo::status::protections;
 use engine::repo::validity::decisions::write_decision;
 use engine::repo::validity::visible::Visibility;
+use engine::text::format;
 
-use crate::forget::plan::{ForgetPlan, ForgetScope, GroupPlan, plan};
+use crate::forget::plan::{ForgetPlan, GroupPlan, plan};
 use crate::status::{health, host_rename};
+
+/// The requested snapshots or policies.
+pub enum ForgetScope<'a> {
+    Jobs(Vec<(&'a str, &'a JobSettings)>),
+    /// The policy from the command line, for snapshots of any job or none.
+    Everything,
+    /// The snapshots named on the command line, regardless of any policy.
+    Snapshots,
+}
 
 /// The options of `lifeboat forget`, whose help explains them.
 #[derive(Clone, Debug)]
@@ -34,16 +48,22 @@ pub struct ForgetOptions {
     pub simulate: Option<Duration>,
     pub dry_run: bool,
     pub prune: bool,
+    pub yes: bool,
     pub policy: RetentionSettings,
 }
 
 impl ForgetOptions {
+    fn has_typed_policy(&self) -> bool {
+        !self.policy.policy().is_empty()
+    }
+
+    /// True if the run applies the configured policies to all that they cover.
     fn follows_configuration(&self) -> bool {
-        self.host.is_empty() && self.policy.policy().is_empty()
+        self.host.is_empty() && !self.imported && !self.has_typed_policy()
     }
 
     fn covers_fleet(&self) -> bool {
-        (self.fleet || self.names.is_empty()) && self.policy.policy().is_empty()
+        (self.fleet || self.names.is_empty()) && !self.has_typed_policy()
     }
 
     pub fn makes_changes(&self) -> bool {
@@ -69,6 +89,10 @@ pub fn forget(
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
     let ForgetPlan { groups, skipped, fleet } = plan(request, scope, &repository, &protected, now, context)?;
+    if request.has_typed_policy() {
+        skipped::report_unnamed_hosts(&groups, &skipped, context)?;
+    }
+    confirm_overruling(request, &groups, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if request.makes_changes() && !forgotten.is_empty() {
         write_decision(client, keyring, visibility.decisions.forget(&forgotten), now)?;
@@ -99,4 +123,26 @@ pub fn forget(
         fleet.iter().for_each(|others| others.warn_uncovered(&reported, context));
     }
     Ok((repository, forgotten, is_complete))
+}
+
+/// Asks before `plans` forget a snapshot that its job's policy keeps. A run that changes nothing only says so.
+fn confirm_overruling(request: &ForgetOptions, plans: &[GroupPlan], context: &Context) -> Result<(), Failure> {
+    let mut items = Vec::new();
+    for GroupPlan { group, kept_by_job, .. } in plans {
+        let name = group.job.clone().unwrap_or_else(|| format::paths(&group.sources));
+        let kept = group.snapshots.iter().filter(|one| kept_by_job.contains(&one.id));
+        items.extend(kept.map(|one| {
+            format!("{}  {}  {name} on {}", one.id.short(), format::timestamp(one.time), group.title)
+        }));
+    }
+    if items.is_empty() || request.yes {
+        return Ok(());
+    }
+    let total = items.len() as u64;
+    let summary = format!("this overrules a job's own policy for {}", format::pluralize(total, "snapshot", "snapshots"));
+    if !request.makes_changes() {
+        context.output.note(&summary);
+        return Ok(());
+    }
+    consent::require(context, &Question { summary, items, total, prompt: "Forget them?", option: "--yes" })
 }

@@ -4,10 +4,8 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use config::model::JobSettings;
-use config::retention::RetentionSettings;
 use config::values::parse_snapshot;
 use context::Context;
-use context::container::own_host_or_warn;
 use context::exit::Failure;
 use context::selection::FilterArgs;
 use engine::base::error_kind::ErrorKind;
@@ -29,18 +27,10 @@ use engine::text::zone::Zone;
 use support::schedule::calendar::{CalendarSchedule, FORGET_DAILY};
 use support::schema::diagnostic::closest_match;
 
-use crate::forget::ForgetOptions;
 use crate::forget::fleet::FleetRetention;
+use crate::forget::policy::{JobPolicy, PolicyChoice, PolicySources};
+use crate::forget::{ForgetOptions, ForgetScope};
 use crate::status::fleet;
-
-/// The requested snapshots or policies.
-pub enum ForgetScope<'a> {
-    Jobs(Vec<(&'a str, &'a JobSettings)>),
-    /// The policy from the command line, for all snapshots.
-    Everything,
-    /// The snapshots named on the command line, regardless of any policy.
-    Snapshots,
-}
 
 /// Determines whether the arguments are jobs or snapshots.
 pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result<ForgetScope<'a>, Failure> {
@@ -56,7 +46,7 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             .hint("set a policy in [fleet.NAME.retention]; see `lifeboat man fleet`"));
     }
     if request.names.is_empty() {
-        if !request.policy.policy().is_empty() {
+        if request.has_typed_policy() {
             return Ok(ForgetScope::Everything);
         }
         let url = context.repository(None).map(|choice| choice.url);
@@ -84,7 +74,7 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
                     Failure::usage(format!("{} is not a job, and {why}", escape::text(name)))
                 })?;
             }
-            if !request.policy.policy().is_empty() {
+            if request.has_typed_policy() {
                 return Err(Failure::usage("a policy applies to jobs, not to individual snapshots")
                     .hint("omit either the snapshots or the policy"));
             }
@@ -122,11 +112,14 @@ fn scope_in_one_repository<'a>(
     Ok(ForgetScope::Jobs(jobs))
 }
 
+#[derive(Default)]
 pub struct GroupPlan {
     pub group: SnapshotGroup,
     pub verdicts: Vec<RetentionDecision>,
     /// Snapshots that would remain after the simulated time.
     pub simulated: Option<Vec<Timestamp>>,
+    /// The snapshots to forget that their job's policy keeps, or may keep if it is unknown here.
+    pub kept_by_job: HashSet<SnapshotId>,
 }
 
 impl GroupPlan {
@@ -138,50 +131,9 @@ impl GroupPlan {
 #[derive(Default)]
 pub(crate) struct ForgetPlan {
     pub groups: Vec<GroupPlan>,
-    /// The groups of configured jobs that belong to other machines, and that no policy here covers.
+    /// The selected groups that belong to other machines, and that no policy here covers.
     pub skipped: Vec<SnapshotGroup>,
     pub fleet: Option<FleetRetention>,
-}
-
-/// Which policy applies to a group.
-enum PolicyChoice<'a> {
-    /// The command line's policy, or else the given configured one.
-    Apply(Option<&'a RetentionSettings>),
-    Skipped,
-    NotSelected,
-}
-
-fn choose_policy<'a>(
-    group: &SnapshotGroup,
-    (request, scope): (&ForgetOptions, &ForgetScope<'a>),
-    (repository, others): (&Repository, Option<&FleetRetention>),
-    context: &'a Context,
-) -> Result<PolicyChoice<'a>, Failure> {
-    if !request.host.is_empty() && !request.host.contains(&group.host) {
-        return Ok(PolicyChoice::NotSelected);
-    }
-    let ForgetScope::Jobs(jobs) = scope else { return Ok(PolicyChoice::Apply(None)) };
-    let job = jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)).map(|(_, job)| *job);
-    let fleet_policy = others.and_then(|others| others.retention(group, context));
-    if request.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
-        return Ok(PolicyChoice::NotSelected);
-    }
-    Ok(match (job, fleet_policy) {
-        (_, Some(retention)) if request.covers_fleet() => PolicyChoice::Apply(Some(retention)),
-        (Some(job), _)
-            if !request.follows_configuration()
-                || is_covered(
-                    group,
-                    job,
-                    &job.host.clone().map_or_else(|| own_host_or_warn(context), Ok)?,
-                    repository,
-                ) =>
-        {
-            PolicyChoice::Apply(Some(&job.retention))
-        }
-        (Some(_), None) => PolicyChoice::Skipped,
-        _ => PolicyChoice::NotSelected,
-    })
 }
 
 /// Decides which of the selected snapshots to keep and which to forget.
@@ -200,7 +152,7 @@ pub(crate) fn plan(
         });
     }
     if let ForgetScope::Jobs(jobs) = scope
-        && request.policy.policy().is_empty()
+        && !request.has_typed_policy()
     {
         check_policies(jobs, context)?;
     }
@@ -231,14 +183,14 @@ pub(crate) fn plan(
     let groups = group(readable, &visibility, repository.id());
     let first_job =
         if let ForgetScope::Jobs(jobs) = scope { jobs.first().map(|(_, job)| *job) } else { None };
-    let fleet = FleetRetention::read(context, (repository, first_job), &groups)?;
+    let fleet = FleetRetention::read(context, (repository, first_job), &groups, !request.follows_configuration())?;
+    let sources = PolicySources { request, scope, repository, fleet: fleet.as_ref(), context };
     let unacknowledged = unacknowledged_snapshots(repository)?;
     for mut group in groups {
         group.damaged.extend(&known_damage.snapshots);
         group.unacknowledged.clone_from(&unacknowledged);
-        let mut policy = match choose_policy(&group, (request, scope), (repository, fleet.as_ref()), context)?
-        {
-            PolicyChoice::Apply(retention) => effective_policy(&request.policy, retention),
+        let mut policy = match sources.choose(&group)? {
+            PolicyChoice::Apply(policy) => policy,
             PolicyChoice::Skipped => {
                 skipped.push(group);
                 continue;
@@ -268,9 +220,31 @@ pub(crate) fn plan(
         let simulated = request
             .simulate
             .and_then(|time| simulate_retention(&group, calendar, &policy, protected, now, time));
-        plans.push(GroupPlan { group, verdicts, simulated });
+        let kept_by_job = match sources.overruled(&group)? {
+            Some(job_policy) => kept_by_job(&group, &verdicts, job_policy, protected, request.force, now),
+            None => HashSet::new(),
+        };
+        plans.push(GroupPlan { group, verdicts, simulated, kept_by_job });
     }
     Ok(ForgetPlan { groups: plans, skipped, fleet })
+}
+
+/// The snapshots that `verdicts` forget, and `job_policy` does not. What only the limit on one run holds back does not
+/// count as kept.
+fn kept_by_job(
+    group: &SnapshotGroup,
+    verdicts: &[RetentionDecision],
+    job_policy: JobPolicy,
+    protected: &HashSet<SnapshotId>,
+    ignores_data_loss: bool,
+    now: Timestamp,
+) -> HashSet<SnapshotId> {
+    let forgotten = |verdicts: &[RetentionDecision]| -> HashSet<SnapshotId> {
+        verdicts.iter().filter(|one| one.is_forgotten).map(|one| one.id).collect()
+    };
+    let JobPolicy::Configured(policy) = job_policy else { return forgotten(verdicts) };
+    let policy = RetentionPolicy { ignores_data_loss, max_forget_percent: Some(100.0), ..policy };
+    &forgotten(verdicts) - &forgotten(&group.evaluate(&policy, protected, None, now))
 }
 
 /// The snapshots that are left after `duration`, if backups and `forget` follow the job's schedule. Without one,
@@ -323,37 +297,6 @@ fn check_hosts(hosts: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(),
     }
 }
 
-/// True if the job's configured policy applies to `group`. Another machine may have a job of the same name
-/// with a different policy.
-fn is_covered(group: &SnapshotGroup, job: &JobSettings, host: &str, repository: &Repository) -> bool {
-    if job.retention_hosts.iter().any(|host| host == "*" || *host == group.host) {
-        return true;
-    }
-    let own_id = repository.machine_id();
-    let is_own = |one: &snapshot::Snapshot| {
-        let ids = one.machine.as_ref().zip(own_id.as_ref());
-        one.twin.is_none() || ids.is_some_and(|(machine, own)| machine.has_identity(own))
-    };
-    group.host == host && group.snapshots.iter().any(is_own)
-}
-
-/// The command-line policy, or else the configured one. Time zone and forget limit can be overridden separately.
-fn effective_policy(
-    cli_policy: &RetentionSettings,
-    configured: Option<&RetentionSettings>,
-) -> RetentionPolicy {
-    let mut policy = cli_policy.policy();
-    if let Some(configured) = configured.filter(|_| policy.is_empty()) {
-        let configured_policy = configured.policy();
-        policy = RetentionPolicy {
-            zone: policy.zone.or(configured_policy.zone),
-            max_forget_percent: policy.max_forget_percent.or(configured_policy.max_forget_percent),
-            ..configured_policy
-        };
-    }
-    policy
-}
-
 /// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
 fn plan_named(
     context: &Context,
@@ -385,7 +328,7 @@ fn plan_named(
                 refuse_protected(id, id.to_string())?;
                 let why = "named; it cannot be read".into();
                 let verdicts = vec![RetentionDecision { id, is_forgotten: true, reason: why }];
-                plans.push(GroupPlan { group: SnapshotGroup::default(), verdicts, simulated: None });
+                plans.push(GroupPlan { verdicts, ..GroupPlan::default() });
                 continue;
             }
             (Err(error), None) if error.kind() == ErrorKind::Damage => {
@@ -408,7 +351,7 @@ fn plan_named(
                 ..SnapshotGroup::default()
             },
             verdicts,
-            simulated: None,
+            ..GroupPlan::default()
         });
     }
     Ok(plans)

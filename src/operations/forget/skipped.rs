@@ -3,7 +3,7 @@
 //! Skipping a host is normal if each host applies its own policy. Otherwise the repository grows without
 //! limit, so `forget` raises an alarm until `retention_hosts` says which hosts are meant.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::model::{JobSettings, NamedJob};
 use context::Context;
@@ -61,6 +61,27 @@ pub(crate) fn report(
         }
     }
     Ok(!needs_hosts)
+}
+
+/// Says which hosts a policy from the command line has left alone. Fails if it has covered nothing else, because a
+/// script would otherwise forget nothing from now on.
+pub(crate) fn report_unnamed_hosts(
+    plans: &[GroupPlan],
+    skipped: &[SnapshotGroup],
+    context: &Context,
+) -> Result<(), Failure> {
+    let hosts: BTreeSet<&str> = skipped.iter().map(|group| group.host.as_str()).collect();
+    if hosts.is_empty() {
+        return Ok(());
+    }
+    let names = Vec::from_iter(hosts).join(", ");
+    let advice = "name each host that the policy is meant for with --host";
+    if plans.is_empty() {
+        let text = format!("nothing is forgotten: the snapshots belong to other machines ({names})");
+        return Err(Failure::usage(text).hint(advice));
+    }
+    context.output.note(&escape::text(&format!("the snapshots of other machines ({names}) stay; {advice}")));
+    Ok(())
 }
 
 /// Returns false if a policy found cloned hosts that cannot be distinguished, and so keeps more snapshots than

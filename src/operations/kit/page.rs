@@ -142,10 +142,7 @@ pub(crate) fn page_without_shares(
     }
     report.add("If the kit is stolen", SectionBody::Text(describe_risk(key)));
     let slot = shell(&manifest.slot);
-    report.continue_section(SectionBody::Lines(vec![
-        format!("lifeboat key remove {slot}"),
-        "lifeboat key rotate".into(),
-    ]));
+    report.continue_section(SectionBody::Lines(vec![format!("lifeboat key remove {slot}")]));
     add_site(&mut report, context);
     report
 }

@@ -43,6 +43,8 @@ pub struct Activity {
     pub outcome_text: Option<String>,
     /// Details of the result beyond the exit status.
     pub findings: String,
+    /// The command that resolves a problem, if that is not the one that found it.
+    pub command: Option<String>,
     /// Overrides the outcome's default severity.
     pub severity: Option<EventSeverity>,
 }

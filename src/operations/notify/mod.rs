@@ -242,7 +242,8 @@ pub(crate) fn notify(context: &Context, activity: &Activity, outcome: EventOutco
     await_delivery(context, raise(context, activity, outcome, text));
 }
 
-fn update_failures(context: &Context, activity: &Activity, outcome: EventOutcome, text: &str) {
+/// Opens or resolves the problem of `activity`, and sends nothing.
+pub(crate) fn update_failures(context: &Context, activity: &Activity, outcome: EventOutcome, text: &str) {
     if let Err(failure) = triage::update_failures(context, activity, outcome, text) {
         context.listener.report_unusable_dir(LocalDir::State, failure.message());
     }

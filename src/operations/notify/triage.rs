@@ -91,7 +91,8 @@ pub(super) fn update_failures(
         reports.resolve(&event.key)?;
     } else if outcome.is_bad() && !event.is_one_off() {
         let (about, repository) = (activity.name.clone(), activity.repository.clone());
-        reports.put(&ReportedFailure { event, about, repository, command: command_line() })?;
+        let command = activity.command.clone().unwrap_or_else(command_line);
+        reports.put(&ReportedFailure { event, about, repository, command })?;
     }
     Ok(())
 }

@@ -438,7 +438,7 @@ fn build_view(
 ) -> RepositoryView {
     let view =
         RepositoryView::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), queried_at);
-    RepositoryView { members: overview.hosts, ..view }
+    RepositoryView { members: overview.hosts, awaits_purge: overview.awaits_purge, ..view }
 }
 
 /// Like [`query_view`], and caches the result for `status`.

@@ -240,13 +240,20 @@ impl MarkResult {
 
     /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
     pub(crate) fn partly_unused_packs(&self) -> Result<HashSet<PackName>, CollectError> {
-        let mut wasteful = &self.redundant_packs - &self.trust.suspect_packs;
+        let mut wasteful = self.packs_with_unneeded_chunks()?;
+        wasteful.extend(self.redundant_packs.difference(&self.trust.suspect_packs));
+        Ok(wasteful)
+    }
+
+    /// Packs with at least one chunk that no snapshot needs.
+    pub(super) fn packs_with_unneeded_chunks(&self) -> Result<HashSet<PackName>, CollectError> {
+        let mut packs = HashSet::new();
         let result = self.locations.for_each(&mut |row, _, location| {
             if !self.needed_rows.is_set(row) {
-                wasteful.insert(location.pack);
+                packs.insert(location.pack);
             }
         });
-        result.map(|()| wasteful).map_err(|BrokenRun| CollectError::CacheDamaged)
+        result.map(|()| packs).map_err(|BrokenRun| CollectError::CacheDamaged)
     }
 }
 

@@ -12,6 +12,7 @@ mod lookup;
 pub(crate) mod mark;
 mod orphans;
 mod output;
+pub mod purge;
 pub mod regroup;
 pub mod repack;
 pub mod replicas;
@@ -32,6 +33,7 @@ use crate::base::time::Clock;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::live::LiveSnapshots;
 use crate::maintain::collect::mark::{MarkOptions, MarkResult, mark};
+use crate::maintain::collect::purge::Purge;
 use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectOutcome, CollectReport};
@@ -172,6 +174,7 @@ struct CollectRun<'a> {
     has_seen_snapshots: bool,
     /// Packs that this run has written.
     new_packs: HashSet<PackName>,
+    purge: Option<Purge>,
     report: CollectReport,
 }
 
@@ -187,6 +190,7 @@ impl<'a> CollectRun<'a> {
             last_listing: Vec::new(),
             has_seen_snapshots: false,
             new_packs: HashSet::new(),
+            purge: None,
             report: CollectReport::default(),
         }
     }
@@ -301,6 +305,7 @@ impl<'a> CollectRun<'a> {
     fn dry_run(&mut self, newest: &NewestEpoch, forgotten: &[SnapshotId]) -> Result<(), CollectError> {
         let (mut live, step) = (self.load_live_for_marking()?, newest.epoch.next_step());
         live.retained.apply_forget(forgotten);
+        self.purge = Purge::begin(self.context.repository.client(), &live)?;
         let doomed = self.read_pack_list(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
         let sidecars = self.context.repository.pack_sidecar_sizes();
@@ -335,6 +340,7 @@ impl<'a> CollectRun<'a> {
     /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
     fn condemn(&mut self, newest: &NewestEpoch, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.load_live_for_marking()?;
+        self.purge = Purge::begin(self.context.repository.client(), &live)?;
         let (survey, marked) = self.mark_and_rewrite(&live)?;
         let repository = self.context.repository;
         let stored = &survey.stored_packs;
@@ -405,6 +411,7 @@ impl<'a> CollectRun<'a> {
                     self.context.interrupt,
                 )?);
                 self.report.measure(&survey.stored_packs, &marked)?;
+                self.purge.iter_mut().try_for_each(|purge| purge.clear_needed(&marked))?;
                 condemned.into_iter().filter(|name| !marked.needed_packs.contains_key(name)).collect()
             }
         };
@@ -501,6 +508,7 @@ impl<'a> CollectRun<'a> {
             },
         );
         decisions.and(sessions).and(epochs)?;
+        self.finish_purge(&live)?;
         if !self.options.only_deletes && self.report.ending != CollectOutcome::OutOfTime {
             lookup::renew(context.repository, live);
         }

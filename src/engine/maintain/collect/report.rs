@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::base::ids::PackName;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::mark::MarkResult;
+use crate::maintain::collect::purge::PurgeReport;
 use crate::maintain::collect::segments::MergeStats;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -63,6 +64,8 @@ pub struct CollectReport {
     pub bytes_kept: u64,
     /// Unneeded bytes in them, which repacking would free.
     pub bytes_unused: u64,
+    /// `None` unless data that `rewrite` has removed was due for deletion.
+    pub purge: Option<PurgeReport>,
 }
 
 impl CollectReport {

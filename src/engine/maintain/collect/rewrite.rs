@@ -37,15 +37,19 @@ impl CollectRun<'_> {
             ObjectKey::new(pack_key(name))
                 .is_ok_and(|key| client.has_billing_terms(&key, |bill| bill.billed_until > clock.now()))
         };
+        let mut chosen = self.packs_to_purge(survey, marked)?;
         let limits = self.options.repack.filter(|_| !self.report.lacked_room);
         if limits.is_none() && !marked.needed_packs.keys().any(is_prepaid) {
-            return Ok(HashSet::new());
+            return Ok(chosen);
         }
-        let mut wasteful = marked.partly_unused_packs()?;
+        let mut wasteful = &marked.partly_unused_packs()? - &chosen;
         self.report.packs_prepaid = wasteful.extract_if(is_prepaid).count() as u64;
-        Ok(limits
-            .map(|limits| repack::choose(&survey.stored_packs, &marked.needed_packs, &wasteful, &limits))
-            .unwrap_or_default())
+        if let Some(mut limits) = limits {
+            let purged_bytes: u64 = chosen.iter().filter_map(|name| survey.stored_packs.get(name)).sum();
+            limits.max_bytes = limits.max_bytes.map(|max| max.saturating_sub(purged_bytes));
+            chosen.extend(repack::choose(&survey.stored_packs, &marked.needed_packs, &wasteful, &limits));
+        }
+        Ok(chosen)
     }
 
     /// Records the damaged packs found while reading, so that backups store their data again.
@@ -106,7 +110,9 @@ impl CollectRun<'_> {
         if !wasteful.is_empty() || regrouped.may_have_stored {
             let stored_before = std::mem::take(&mut survey.stored_packs);
             drop(survey);
-            (survey, marked) = self.mark(live, &rewritten, &HashSet::new(), Some(&marked))?;
+            // A second copy of a chunk must not keep a pack that has to be purged.
+            let disfavored = self.purge.as_ref().map_or(rewritten.clone(), |purge| &rewritten | purge.suspects());
+            (survey, marked) = self.mark(live, &disfavored, &HashSet::new(), Some(&marked))?;
             // A failed repack or regroup does not return the names of the packs that it wrote.
             let is_from_this_run = |name: &PackName| {
                 self.report.lacked_room

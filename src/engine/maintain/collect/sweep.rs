@@ -134,7 +134,7 @@ pub(crate) fn delete_old_epochs(
     Ok(())
 }
 
-/// Removes decisions about deleted snapshots.
+/// Removes decisions about deleted snapshots, except those that ask for a purge.
 pub(crate) fn delete_obsolete_decisions(
     context: &CollectContext<'_>,
     live: &LiveSnapshots,
@@ -144,6 +144,8 @@ pub(crate) fn delete_obsolete_decisions(
         return Ok(());
     }
     let mut obsolete = decisions.obsolete(&live.stored_ids());
+    let purge_requests: HashSet<_> = decisions.purge_requests().collect();
+    obsolete.retain(|decision| !purge_requests.contains(&decision.name));
     // Keep an undo record while any replica may have an unread decision that it cancels.
     if let Some(stored_keys) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
         let read_keys: HashSet<String> =

@@ -145,6 +145,11 @@ impl SnapshotGroup {
         self.current().into_iter().map(to_candidate).collect()
     }
 
+    /// Whether another program has made these snapshots.
+    pub fn is_imported(&self) -> bool {
+        self.snapshots.iter().any(|one| one.trusted_import().is_some())
+    }
+
     fn current(&self) -> Vec<&Snapshot> {
         self.snapshots.iter().filter(|one| !self.outdated.contains_key(&one.id)).collect()
     }
@@ -163,8 +168,7 @@ impl SnapshotGroup {
         now: Timestamp,
     ) -> Vec<RetentionDecision> {
         let mut decisions = evaluate(policy, &self.candidates(), protected, now);
-        let is_exempt =
-            !policy.includes_imported && self.snapshots.iter().any(|one| one.trusted_import().is_some());
+        let is_exempt = !policy.includes_imported && self.is_imported();
         if let Some(skip_reason) = skip_reason.or(is_exempt.then_some("imported; only --imported forgets it"))
         {
             for verdict in decisions.iter_mut().filter(|verdict| verdict.is_forgotten) {

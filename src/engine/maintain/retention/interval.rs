@@ -76,6 +76,14 @@ impl CalendarInterval {
         Ok(interval)
     }
 
+    pub(super) fn of_days(days: u32) -> Self {
+        Self { days: days.cast_signed(), ..Self::default() }
+    }
+
+    pub(super) fn is_shorter_than_days(&self, days: u32) -> bool {
+        self.months == 0 && i64::from(self.days) + i64::from(self.minutes) / (24 * 60) < i64::from(days)
+    }
+
     /// The start of the interval that ends at `now`.
     pub(crate) fn start_before(&self, now: Timestamp, zone: Zone) -> i64 {
         let day = zone
@@ -89,6 +97,9 @@ impl CalendarInterval {
 
 impl fmt::Display for CalendarInterval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if *self == Self::default() {
+            return f.write_str("0d");
+        }
         let parts = [
             (self.months / 12, "y"),
             (self.months % 12, "mo"),

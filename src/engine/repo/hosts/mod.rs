@@ -68,6 +68,8 @@ pub struct HostsOverview {
     pub hosts: Vec<HostInfo>,
     /// True if a snapshot is lost, and nobody has accepted that.
     pub has_loss: bool,
+    /// True if data that `rewrite` has removed is still stored.
+    pub awaits_purge: bool,
 }
 
 /// Reads the hosts and their snapshots. Objects that were read before are only listed.
@@ -79,6 +81,7 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview
     // These statuses must not be returned: a prune permit must never be based on cached data.
     let statuses = compute::with_listing(repository, || summaries.list(repository, registry.hosts(), now))?;
     let has_loss = statuses.unaccepted_losses().next().is_some();
+    let awaits_purge = statuses.visibility().decisions.purge_requests().next().is_some();
     let revoked = statuses.visibility().epoch.revoked.clone();
     let is_visible: Vec<bool> =
         statuses.stored().map(|(_, status)| status == SnapshotStatus::Visible).collect();
@@ -87,7 +90,7 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview
     let visible = listed.into_iter().zip(is_visible).filter(|(_, is_visible)| *is_visible);
     let mut snapshots: Vec<Snapshot> = visible.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
     machines::label_clones(snapshots.iter_mut());
-    Ok(HostsOverview { hosts: host_infos(&registry, &snapshots, &revoked), snapshots, has_loss })
+    Ok(HostsOverview { hosts: host_infos(&registry, &snapshots, &revoked), snapshots, has_loss, awaits_purge })
 }
 
 /// Whether this machine has an earlier [`overview`] to build on.
@@ -103,6 +106,7 @@ pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<
         hosts: host_infos(&HostRegistry::read(repository)?, &snapshots, &revoked),
         snapshots,
         has_loss: false,
+        awaits_purge: false,
     })
 }
 

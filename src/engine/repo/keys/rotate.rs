@@ -8,10 +8,11 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 
+use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
-use crate::repo::config::{Config, GENERATIONS_MAX, KeyGeneration, PublicParams, generations};
+use crate::repo::config::{GENERATIONS_MAX, KeyGeneration, PublicParams, generations};
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::{certificate_of, is_rotated_keys_file, rotated_keys_key};
@@ -20,6 +21,7 @@ use crate::repo::keys::slots::{SlotError, list_slots};
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::legacy;
 use crate::repo::objects::spare;
+use crate::repo::open::Repository;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
@@ -30,13 +32,14 @@ pub struct KeyRotation {
     pub slots: Vec<String>,
 }
 
-/// Gives every key slot new keys, except those whose signing keys were `revoked`. Needs a restorer's keyring.
+/// Gives every key slot new keys, except the slots `leaving` and those whose signing keys were `revoked`. Needs a
+/// restorer's key.
 pub fn rotate(
-    client: &Client,
-    config: &Config,
-    keyring: &Keyring,
+    repository: &Repository,
     revoked: &HashSet<PublicKey>,
+    leaving: &[String],
 ) -> Result<KeyRotation, SlotError> {
+    let (client, config, keyring) = (repository.client(), repository.config(), repository.keyring());
     let root = keyring.root_key("rotating the keys")?;
     keyring.require_newest_keys()?;
     let number = config.public.generations.len() as u32 + 1;
@@ -54,13 +57,14 @@ pub fn rotate(
     // `require_newest_keys` and the restorer's role ensure that no private key is missing.
     let public_generations = public_generations.expect("a restorer has all keys");
     let newest = &public_generations[public_generations.len() - 1];
-    let holders = slots_to_rekey(client, config, keyring, revoked)?;
+    let holders = slots_to_rekey(repository, revoked, leaving)?;
     for (slot, certificate) in &holders {
         rekey_slot(client, slot, certificate, &keys, newest)?;
     }
     if !generations::add(client, root, &public_generations).map_err(store_error)? {
         return Err(SlotError::ConcurrentRotation);
     }
+    repository.record_generation(number);
     delete_outdated(client, newest)?;
     Ok(KeyRotation { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
 }
@@ -81,21 +85,25 @@ fn ensure_generation_unused(client: &Client, keyring: &Keyring, number: u32) -> 
 
 /// The slots that get new keys. Fails if one would be left without them.
 fn slots_to_rekey(
-    client: &Client,
-    config: &Config,
-    keyring: &Keyring,
+    repository: &Repository,
     revoked: &HashSet<PublicKey>,
+    leaving: &[String],
 ) -> Result<Vec<(String, Certificate)>, SlotError> {
-    legacy::certify_own_slot(client, keyring, config)?;
+    let (client, config) = (repository.client(), repository.config());
+    legacy::certify_own_slot(client, repository.keyring(), config)?;
     let (mut holders, mut legacy_slots) = (Vec::new(), Vec::new());
-    for slot in list_slots(client)? {
+    for slot in list_slots(client)?.into_iter().filter(|slot| !leaving.contains(&slot.name)) {
         match legacy::certificate(client, config, &slot.name)? {
             Some(certificate) if revoked.contains(&certificate.public_key) => {}
             Some(certificate) if certificate.recipient.is_some() => holders.push((slot.name, certificate)),
             _ => legacy_slots.push(slot.name),
         }
     }
-    if legacy_slots.is_empty() { Ok(holders) } else { Err(SlotError::LegacySlots { slots: legacy_slots }) }
+    if !legacy_slots.is_empty() {
+        return Err(SlotError::LegacySlots { slots: legacy_slots });
+    }
+    let has_restorer = holders.iter().any(|(_, certificate)| certificate.role == Role::Restorer);
+    if has_restorer { Ok(holders) } else { Err(SlotError::NoRestorerLeft) }
 }
 
 /// Whether `slot` lacks the keys of the last rotation. A slot created after the rotation already contains them.

@@ -84,6 +84,7 @@ impl Case {
             undoes: Vec::new(),
             after: Vec::new(),
             is_release: false,
+            needs_purge: false,
         }])
     }
 

@@ -67,6 +67,9 @@ pub struct Decision {
     /// True for an undo of protections. It explains their absence, so it stays as long as its snapshots.
     #[serde(default, rename = "release", skip_serializing_if = "std::ops::Not::not")]
     pub is_release: bool,
+    /// True for a forget of snapshots from which files were removed. It stays until a prune has deleted their bytes.
+    #[serde(default, rename = "purge", skip_serializing_if = "std::ops::Not::not")]
+    pub needs_purge: bool,
 }
 
 impl Decision {
@@ -166,6 +169,15 @@ impl Decisions {
         self.forgotten.contains(id)
     }
 
+    /// The names of the decisions that ask for a purge, and were not undone.
+    pub fn purge_requests(&self) -> impl Iterator<Item = SnapshotId> {
+        let is_request = |one: &&Decision| {
+            let is_in_force = |id: &SnapshotId| self.is_forgotten(id) && !self.undone.contains(&(one.name, *id));
+            one.needs_purge && one.snapshots.iter().any(is_in_force)
+        };
+        self.all.iter().filter(is_request).map(|one| one.name)
+    }
+
     /// The snapshots that are protected at `now`, with their expiry times; `None` means never.
     pub fn protected(&self, now: Timestamp) -> HashMap<SnapshotId, Option<Timestamp>> {
         let mut protected = self.protection_expiries();
@@ -236,6 +248,7 @@ pub struct NewDecision {
     undoes: Vec<SnapshotId>,
     after: Vec<SnapshotId>,
     is_release: bool,
+    needs_purge: bool,
 }
 
 impl NewDecision {
@@ -247,7 +260,13 @@ impl NewDecision {
             undoes: Vec::new(),
             after: Vec::new(),
             is_release: false,
+            needs_purge: false,
         }
+    }
+
+    /// Makes a forget ask for a purge, if `needs_purge`.
+    pub(crate) fn with_purge(self, needs_purge: bool) -> Self {
+        Self { needs_purge, ..self }
     }
 
     /// Protects `snapshots` until a time, or for ever.
@@ -256,9 +275,9 @@ impl NewDecision {
     }
 
     fn into_decision(self, name: SnapshotId, host: &str, time: Timestamp) -> Decision {
-        let Self { kind, snapshots, until, undoes, after, is_release } = self;
+        let Self { kind, snapshots, until, undoes, after, is_release, needs_purge } = self;
         let (schema, host) = (SCHEMA.into(), host.into());
-        Decision { schema, name, host, time, kind, snapshots, until, undoes, after, is_release }
+        Decision { schema, name, host, time, kind, snapshots, until, undoes, after, is_release, needs_purge }
     }
 }
 
