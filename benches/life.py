@@ -165,6 +165,11 @@ class Life:
                 self.acknowledged.append((name, number, json.loads(output)["snapshot"]))
             self.over.wait(generator.uniform(0, self.options.pause))
 
+    def forget_words(self) -> list:
+        """Thins the hosts that have a snapshot; `forget` refuses the name of any other."""
+        hosts = sorted({name for name, _, _ in self.acknowledged})
+        return ["forget", "--keep-last", KEEP, "--force", *(f"--host={host}" for host in hosts)]
+
     def keeper(self, name):
         """Forgets and prunes until it is over."""
         generator, usual = random.Random(f"{self.options.seed}{name}"), {"forget": 1.0, "prune": 2.0}
@@ -174,7 +179,7 @@ class Life:
         while not self.over.is_set():
             patience = ["--grace-period", "0s"] if generator.random() < 0.5 else []
             repack = ["--max-unused", "5%"] if generator.random() < 0.5 else []
-            for words in (["forget", "--keep-last", KEEP, "--force"], ["prune", *patience, *repack]):
+            for words in (self.forget_words(), ["prune", *patience, *repack]):
                 kill_within = usual[words[0]] * 1.5 if generator.random() < KILLED else 0
                 began = time.monotonic()
                 if self.must(name, *words, kill_within=kill_within) is not None:
@@ -232,7 +237,7 @@ class Life:
         if self.options.store == "replicas":
             self.must("owner", "replica", "sync")
         self.allowed = {0}
-        self.must("owner", "forget", "--keep-last", KEEP, "--force")
+        self.must("owner", *self.forget_words())
         self.must("owner", "prune", "--grace-period", "0s", "--max-unused", "5%")
         listed = json.loads(self.must("owner", "snapshots", "--json") or '{"snapshots": []}')["snapshots"]
         # A backup that a collection overtook may leave two snapshots, which both count.

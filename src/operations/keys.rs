@@ -70,7 +70,11 @@ pub fn remove(
 }
 
 /// Gives every slot new keys, except the slots `leaving` and those of revoked keys.
-pub fn rotate(context: &Context, repository: &Repository, leaving: &[String]) -> Result<KeyRotation, Failure> {
+pub fn rotate(
+    context: &Context,
+    repository: &Repository,
+    leaving: &[String],
+) -> Result<KeyRotation, Failure> {
     let revoked = epoch_store::newest(repository.client(), repository.keyring())?.epoch.revoked;
     let rotation = rotate::rotate(repository, &revoked.into_iter().collect(), leaving)?;
     notify::resolve(context, &exposure(context)?, None);
@@ -81,7 +85,8 @@ pub fn rotate(context: &Context, repository: &Repository, leaving: &[String]) ->
 fn lock_out(context: &Context, repository: &Repository, removal: &mut KeyRemoval) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let list_snapshots = || listing::list_all(client, keyring).map_err(Failure::from);
-    let SigningKeys { known, unknown_slots } = legacy::signing_keys(repository, &removal.slots, list_snapshots)?;
+    let SigningKeys { known, unknown_slots } =
+        legacy::signing_keys(repository, &removal.slots, list_snapshots)?;
     let (_lock, activity) = (lock_epochs(repository)?, exposure(context)?);
     let exposed = format!("{} can still read new backups", removal.slots.join(", "));
     notify::update_failures(context, &activity, EventOutcome::Partial, &exposed);

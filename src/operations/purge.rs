@@ -42,8 +42,9 @@ pub fn after_rewrite_of_all(
     });
     let waiting = rotation.in_use().filter(|disk| disk.purge_commands.contains(&command));
     let names = Vec::from_iter(waiting.map(|disk| disk.name.as_str())).join(", ");
-    Ok((!names.is_empty())
-        .then(|| format!("the snapshots on {names} were not rewritten; connect each disk, and run `{command}`")))
+    Ok((!names.is_empty()).then(|| {
+        format!("the snapshots on {names} were not rewritten; connect each disk, and run `{command}`")
+    }))
 }
 
 /// Records the result of a prune. Returns a finding for each place that may still have removed data.
@@ -63,7 +64,9 @@ pub fn after_prune(
     let next_step = match purge.outcome {
         PurgeOutcome::Done => None,
         PurgeOutcome::NeedsRestorer => Some("run `lifeboat prune` with a restorer's key"),
-        PurgeOutcome::ReplicaBehind => Some("connect every replica, and run `lifeboat replica sync` and `lifeboat prune`"),
+        PurgeOutcome::ReplicaBehind => {
+            Some("connect every replica, and run `lifeboat replica sync` and `lifeboat prune`")
+        }
         PurgeOutcome::Unfinished => Some("the next `lifeboat prune` continues"),
     };
     let unfinished = next_step.map(|step| format!("data that `rewrite` has removed is still stored; {step}"));
@@ -109,13 +112,18 @@ fn update_replica_disks(
     let is_purged = report.purge.is_some_and(|purge| purge.outcome == PurgeOutcome::Done);
     let command = format!("lifeboat prune --repo {}", shell(&choice.title()));
     let statuses = rotation::rotations(context, choice);
-    if statuses.iter().flat_map(|at| &at.rotation.disks).any(|disk| is_purged || !disk.purge_commands.is_empty()) {
+    if statuses
+        .iter()
+        .flat_map(|at| &at.rotation.disks)
+        .any(|disk| is_purged || !disk.purge_commands.is_empty())
+    {
         rotation::record_replicas(context, (repository.client(), repository.config()), |_| false);
     }
     let mut names = Vec::new();
     for status in statuses {
         let Some(replica) = &status.replica else { continue };
-        let has_taken_part = replicas.iter().any(|one| one.name == *replica && one.is_reachable && one.state == "ok");
+        let has_taken_part =
+            replicas.iter().any(|one| one.name == *replica && one.is_reachable && one.state == "ok");
         let rotation = rotation::update(context, &status.location, |all| {
             let connected = all.disks.last().filter(|_| has_taken_part).map(|disk| disk.id);
             for disk in &mut all.disks {
@@ -126,8 +134,11 @@ fn update_replica_disks(
                 }
             }
         });
-        names.extend(rotation.in_use().filter(|disk| !disk.purge_commands.is_empty()).map(|disk| disk.name.clone()));
+        names.extend(
+            rotation.in_use().filter(|disk| !disk.purge_commands.is_empty()).map(|disk| disk.name.clone()),
+        );
     }
-    (!names.is_empty())
-        .then(|| format!("removed data is still on {}; connect each disk, and run `{command}`", names.join(", ")))
+    (!names.is_empty()).then(|| {
+        format!("removed data is still on {}; connect each disk, and run `{command}`", names.join(", "))
+    })
 }

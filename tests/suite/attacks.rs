@@ -259,7 +259,10 @@ impl History {
         // Normal operation continues on the machines that saw the attack.
         fs::write(self.sandbox.path("data/file"), "afterwards").unwrap();
         self.ok("web1", "web1", "backup data --host web1");
-        for line in ["prune", "lock extend", "lock sweep --older-than 0s", "check"] {
+        // What the attacker has rewritten is purged, and the bucket keeps it as old versions.
+        let pruned = self.run("admin", "owner", "prune");
+        assert!(pruned.status == Some(0) || pruned.stderr.contains("keeps removed data"), "{pruned:?}");
+        for line in ["lock extend", "lock sweep --older-than 0s", "check"] {
             self.ok("admin", "owner", line);
         }
         self.assert_all_restored("last");

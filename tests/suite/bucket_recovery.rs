@@ -163,14 +163,12 @@ fn an_owner_locked_out_by_an_attacker_is_told_how_to_regain_access() {
     locked
         .ends(0, &format!("key add --role restorer --label thief --recipient {}", locked.identity("thief")));
     locked.ends(0, &format!("key remove {own} --identity thief"));
-    locked.ends(0, "key rotate --identity thief");
     locked.forget_all();
     locked.moment();
     let refused = locked.ends(12, "recover --apply").stderr;
     locked.ends(0, refused.split_once("did that: lifeboat ").unwrap_or_else(|| panic!("{refused}")).1.trim());
     locked.back_up("two");
     locked.ends(0, "key remove thief");
-    locked.ends(0, "key rotate");
     locked.moment();
     locked.wipe();
     let done = locked.ends(0, "recover --apply").stdout;
@@ -189,7 +187,9 @@ fn a_rescue_uses_the_original_of_a_maliciously_rewritten_snapshot_and_reports_a_
     locked.fake.pass(120);
     let listed: Value = serde_json::from_str(&locked.ends(0, "snapshots --json").stdout).unwrap();
     let host = listed["snapshots"][0]["host"].as_str().unwrap();
-    ["rewrite --all --exclude text", "prune"].iter().for_each(|line| drop(locked.ends(0, line)));
+    // A hard link keeps the contents.
+    locked.ends(3, "rewrite --all --exclude text");
+    assert!(locked.ends(3, "prune").stderr.contains("keeps removed data as old versions"));
     let warned = locked.ends(0, &format!("rescue --before {clean} --target less")).stderr;
     assert!(warned.contains("is a rewritten version from"), "{warned}");
     locked.ends(0, &format!("host retire {host}"));

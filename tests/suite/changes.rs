@@ -175,7 +175,7 @@ fn the_advice_for_a_full_first_store_never_costs_the_last_snapshot() {
         ends 0 setup source --repo ./small/repo --mirror ./usb --notify nobody --schedule never --no-kit --yes
         grow 3000000; ends 0 backup files; cp source/file fitted
         grow 14000000; ends 1 backup files
-        ends 1 forget --keep-last 1 --force --prune
+        ends 1 forget --keep-last 1 --force --yes --prune
         grep -e --move-to said; advice=$(grep -o 'forget [0-9a-f ]*`' said | tr -d '`')
         older=$($LB forget latest~1 | grep -o '^[0-9a-f]\{8\}'); ends 1 prune
         if grep 'lifeboat forget [0-9a-f]' said; then false; fi
@@ -264,7 +264,7 @@ fn a_mirror_gets_the_snapshots_of_an_outage_and_hands_them_back() {
     site.rename("drawer", "mirror");
     let said = site.ends(0, "backup files").stderr;
     assert!(said.lines().all(|line| line.contains("system state")), "{said}");
-    site.ends(0, "forget --keep-last 10 --prune");
+    site.ends(0, "forget --keep-last 10 --yes --prune");
     site.ends(0, "check --read-data");
     site.change(0, "--remove-mirror mirror");
     site.ends(0, "check --read-data");
@@ -548,7 +548,7 @@ fn a_host_that_has_pruned_the_old_store_moves_without_harm_to_the_new_one() {
     site.change(0, "--move-to new");
     site.write("data/file.txt", "meanwhile");
     as_other(0, "backup files");
-    as_other(0, "forget files --keep-last 1 --host other --prune");
+    as_other(0, "forget files --keep-last 1 --host other --yes --prune");
     site.write("data/file.txt", "joined");
     assert!(!as_other(3, "setup --no-kit --yes --move-to new").stderr.contains("may go"));
     site.rename("repo", "gone");

@@ -276,3 +276,14 @@ fn lifecycle_rules_select_only_data_packs() {
         assert_eq!(cold.run(&[&["store", "lifecycle"], words].concat()).status, Some(2), "{words:?}");
     }
 }
+
+#[test]
+#[ignore = "system"]
+fn removed_data_in_cold_storage_is_an_open_problem_and_does_not_stop_pruning() {
+    let cold = Cold::new("DEEP_ARCHIVE", "");
+    cold.ok(&["rewrite", "--all", "--exclude", "large"]);
+    let pruned = cold.run(&["prune"]);
+    assert!(pruned.status == Some(3) && pruned.stderr.contains("in cold storage"), "{pruned:?}");
+    cold.ok(&["prune"]);
+    assert!(cold.run(&["status", "--json"]).stdout.contains("in cold storage"));
+}

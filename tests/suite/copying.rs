@@ -279,7 +279,7 @@ fn only_newer_snapshots_are_copied_to_a_repository_with_shorter_retention() {
     history(&world);
     let other = Other::new(&world, "alike", true);
     other.copied(&[]);
-    assert_eq!(other.run(&["forget", "--keep-last", "1"]).status, Some(0));
+    assert_eq!(other.run(&["forget", "--keep-last", "1", "--host", "web1"]).status, Some(0));
     assert_eq!(results(&other.copied(&[])), ["forgotten", "forgotten", "present"]);
     assert_eq!(other.run(&["prune"]).status, Some(0));
     assert_eq!(results(&other.copied(&["--only-newer", "--dry-run"])), ["present"]);
@@ -294,7 +294,7 @@ fn a_copy_of_a_whole_repository_is_not_mistaken_for_one_that_lost_snapshots() {
     let copy = world.path("copied-by-hand");
     assert!(Command::new("cp").arg("-a").args([&world.path("repo"), &copy]).status().unwrap().success());
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
-    assert_eq!(world.run(&["forget", "--keep-last", "1"]).status, Some(0));
+    assert_eq!(world.run(&["forget", "--keep-last", "1", "--host", "web1"]).status, Some(0));
     assert_eq!(world.run(&["prune"]).status, Some(0));
     let older = copy.to_str().unwrap();
     for words in [&["snapshots"][..], &["check"], &["backup", "source"]] {
@@ -309,7 +309,7 @@ fn a_copy_of_a_whole_repository_is_not_mistaken_for_one_that_lost_snapshots() {
 }
 
 #[test]
-fn files_removed_from_old_snapshots_are_deleted_by_the_next_thorough_prune() {
+fn files_removed_from_old_snapshots_are_deleted_by_the_next_prune() {
     let world = World::new();
     make_sample(&world.path("source"));
     fs::create_dir(world.path("source/keys")).unwrap();
@@ -325,7 +325,7 @@ fn files_removed_from_old_snapshots_are_deleted_by_the_next_thorough_prune() {
     assert_eq!(planned["snapshots"][0]["count"], 1);
     assert_eq!(world.json(&["snapshots", "--json"]), before);
     let run = world.run(&["rewrite", "--all", "--exclude", "secret"]);
-    assert!(run.status == Some(0) && run.stdout.contains("prune --max-unused 0%"), "{run:?}");
+    assert!(run.status == Some(0) && run.stdout.contains("the next `lifeboat prune`"), "{run:?}");
     let after = world.json(&["snapshots", "--json"]);
     for (old, new) in
         before["snapshots"].as_array().unwrap().iter().zip(after["snapshots"].as_array().unwrap())
@@ -338,7 +338,7 @@ fn files_removed_from_old_snapshots_are_deleted_by_the_next_thorough_prune() {
     let in_place = world.run(&["restore", "latest", "--in-place", "--delete"]);
     assert!(world.path("source/keys/secret").exists(), "{in_place:?}");
     let size = bytes_below(&world.path("repo/packs"));
-    assert_eq!(world.run(&["prune", "--max-unused", "0%"]).status, Some(0));
+    assert_eq!(world.json(&["prune", "--json"])["purge"]["outcome"], "done");
     let left = bytes_below(&world.path("repo/packs"));
     assert!(left + 390_000 < size, "{left} after {size}");
     assert_eq!(world.json(&["prune", "--max-unused", "0%", "--json"])["packs_repacked"], 0);
@@ -389,7 +389,7 @@ fn a_copy_keeps_protection_and_resends_data_that_the_destination_lost() {
         assert_eq!(other.copy(&["latest"]).status, Some(4), "the older ones are still damaged");
         assert_eq!(results(&other.copied(&[])), ["present"; 3]);
         other.assert_intact();
-        assert_eq!(other.json(&["forget", "--keep-last", "1", "--json"])["forgotten"], 1);
+        assert_eq!(other.json(&["forget", "--keep-last", "1", "--host", "web1", "--json"])["forgotten"], 1);
     }
 }
 
@@ -443,7 +443,7 @@ fn a_rewrite_lists_the_hard_links_that_keep_a_removed_file() {
     let both = world.run(&["rewrite", "--all", "-n", "-e", "private", "-e", "alias"]);
     assert!(!both.stderr.contains("hard link"), "{both:?}");
     let one = world.run(&["rewrite", "--all", "-e", "private"]);
-    assert!(one.stderr.contains("source/alias is a hard link"), "{one:?}");
+    assert!(one.status == Some(3) && one.stderr.contains("source/alias is a hard link"), "{one:?}");
 }
 
 #[test]

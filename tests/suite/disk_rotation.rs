@@ -118,6 +118,38 @@ fn a_backup_killed_before_a_swap_leaves_no_session_that_blocks_pruning() {
 }
 
 #[test]
+fn a_rewrite_stays_an_open_problem_until_every_disk_has_had_it() {
+    let office = Office::new();
+    fs::write(office.0.path("data/secret"), "swordfish").unwrap();
+    office.ends("backup files", 0);
+    fs::create_dir(office.0.path("second")).unwrap();
+    office.swap("first", "second");
+    office.ends("disk add", 0);
+    office.ends("backup files", 0);
+    let said = office.ends("rewrite --all --exclude secret", 3).stderr;
+    let command = said.split_once("run `lifeboat ").unwrap().1.split_once('`').unwrap().0;
+    office.ends("prune", 0);
+    assert!(office.ends("status", 0).stdout.contains("disk-1 still has data"));
+    office.swap("second", "first");
+    office.ends(command, 0);
+    office.ends("prune", 0);
+    assert!(!office.ends("status", 0).stdout.contains("rewrite"));
+}
+
+#[test]
+fn a_disk_that_was_away_gets_the_new_keys_of_a_removal_before_its_next_backup() {
+    let office = Office::with_two_disks();
+    office.ends("host add gone", 0);
+    office.ends("key export --output stolen", 0);
+    office.ends("key remove gone", 0);
+    office.swap("second", "first");
+    fs::write(office.0.path("data/later"), "").unwrap();
+    office.ends("backup files", 0);
+    assert!(!office.0.run(&["find", "later", "--identity", "stolen"]).stdout.contains("data/later"));
+    assert!(office.ends("find later", 0).stdout.contains("data/later"));
+}
+
+#[test]
 fn a_store_from_before_a_key_rotation_accepts_no_backup() {
     let office = Office::new();
     office.clone_to("older");
@@ -235,12 +267,12 @@ fn a_mirror_that_is_too_small_keeps_its_last_complete_snapshot() {
     with_mirrors(
         "",
         "first=$(ls a/repo/snapshots/* | head -1); cp source/file first; grow 14000000; ends 6 backup files
-        ends 6 forget --keep-last 1 --force --prune
+        ends 6 forget --keep-last 1 --yes --force --prune
         for disk in b a; do
             umount usb; mount --bind $disk usb; ends 6 replica sync; ends 6 backup files; ends 6 check; ends 6 prune
             alone $first | cmp - first
         done
-        grow 3000000; ends 6 backup files; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
+        grow 3000000; ends 6 backup files; ends 6 forget --keep-last 1 --yes --force --max-forget 100% --prune
         ends 0 backup files; alone latest | cmp - source/file",
     );
 }
@@ -251,7 +283,7 @@ fn a_mirror_that_was_disconnected_is_filled_before_it_is_pruned() {
     with_mirrors(
         "",
         "grow 2000000; ends 0 backup files; umount usb; mount --bind a usb
-        ends 0 forget --keep-last 1 --prune; alone latest | cmp - source/file",
+        ends 0 forget --keep-last 1 --yes --prune; alone latest | cmp - source/file",
     );
 }
 
@@ -261,7 +293,7 @@ fn a_mirror_may_stay_disconnected_for_the_configured_time() {
     with_mirrors(
         "swap_within = \"9d\"",
         "for round in 1 2; do
-            umount usb; grow 6000000; ends 0 backup files; ends 0 forget --keep-last 1 --prune; ends 0 check; ends 6 replica sync
+            umount usb; grow 6000000; ends 0 backup files; ends 0 forget --keep-last 1 --yes --prune; ends 0 check; ends 6 replica sync
             mount --bind a usb; ends 0 replica sync; alone latest | cmp - source/file
         done
         umount usb; sed -i s/9d/1s/ c.toml; sleep 2; ends 6 backup files",
@@ -300,10 +332,10 @@ fn pruning_while_a_mirror_was_disconnected_raises_no_alarm() {
     with_mirrors(
         "",
         "sed -i 's/role=/weight=0, role=/' c.toml
-        for command in 'backup files' prune 'forget --keep-last 1 --prune' 'check --repair' 'replica sync'; do
-            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --force --max-forget 100%
+        for command in 'backup files' prune 'forget --keep-last 1 --yes --prune' 'check --repair' 'replica sync'; do
+            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --yes --force --max-forget 100%
             umount usb; mount --bind a usb
-            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --prune; ends 0 prune
+            grow 1000; ends 0 backup files; ends 0 forget --keep-last 1 --yes --prune; ends 0 prune
             umount usb; mount --bind b usb; ends 0 $command; alone latest | cmp - source/file
         done",
     );
@@ -318,7 +350,7 @@ fn a_full_mirror_does_not_leave_the_repository_behind() {
         grow 1000; ends 0 backup files; ends 0 check --read-data; ends 0 check --read-data
         umount usb; mount --bind a usb; ends 0 check --merge --max-age 1d; umount usb; mount --bind b usb; ends 0 backup files
         cat /dev/zero >b/photos || true
-        grow 500000; ends 6 backup files; ends 6 check; ends 6 forget --keep-last 1 --force --max-forget 100% --prune
+        grow 500000; ends 6 backup files; ends 6 check; ends 6 forget --keep-last 1 --yes --force --max-forget 100% --prune
         grow 1000; ends 0 backup files; alone latest | cmp - source/file",
     );
 }

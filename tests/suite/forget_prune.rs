@@ -152,7 +152,7 @@ fn machines_that_share_a_host_name_stay_apart_when_forgetting_and_in_a_rescue() 
     fs::write(world.path("source/file"), "one").unwrap();
     run("one", &["backup", "source", "--host", "web"]);
     // The first run deletes the evidence that the two machines made snapshots alternately.
-    (0..3).for_each(|_| drop(run("one", &["forget", "--keep-last", "2", "--force"])));
+    (0..3).for_each(|_| drop(run("one", &["forget", "--keep-last", "2", "--force", "--host", "web"])));
     assert_eq!(ids(&world).len(), 4);
     run("one", &["rescue", "web", "--target", world.path("back").to_str().unwrap()]);
     let mut found: Vec<String> = Vec::new();
@@ -267,13 +267,19 @@ fn backup_forget_and_prune_run_concurrently() {
         }
     };
     let hosts = ["one", "two", "three"];
+    let forget = || {
+        let hosts = hosts.map(|name| format!("--host={name}"));
+        world.run(
+            &[&["forget", "--keep-last", "1", "--force"][..], &hosts.each_ref().map(String::as_str)].concat(),
+        )
+    };
     thread::scope(|scope| {
         let backups: Vec<_> = hosts.iter().map(|name| scope.spawn(|| host(name))).collect();
         scope.spawn(|| {
             // Before that, `prune` cannot tell a first backup from lost snapshots, and refuses.
-            wait_for("a first snapshot", Duration::from_secs(120), || !ids(&world).is_empty());
+            wait_for("a snapshot of each host", Duration::from_secs(120), || forget().status == Some(0));
             while !is_over.load(Ordering::Acquire) {
-                let run = world.run(&["forget", "--keep-last", "1", "--force"]);
+                let run = forget();
                 assert_eq!(run.status, Some(0), "{run:?}");
                 // Prune does not wait, so that backups are overtaken and have to start over.
                 let run = world.run(&["prune", "--grace-period", "0s"]);
@@ -292,7 +298,7 @@ fn backup_forget_and_prune_run_concurrently() {
         assert_eq!(run.status, Some(0), "{run:?}");
         assert_same(&world.path(name), Path::new(&target));
     }
-    world.run(&["forget", "--keep-last", "1", "--force"]);
+    forget();
     assert_eq!(world.json(&["prune", "--grace-period", "0s", "--json"])["ending"], "done");
     let check = world.run(&["check", "--read-data"]);
     assert_eq!(check.status, Some(0), "{check:?}");

@@ -129,9 +129,12 @@ fn a_history_with_every_kind_of_entry_is_restored_as_restic_restores_it() {
     both.restic(&["tag", "--add", "c"]);
     let (report, run) = both.import(&[], 0);
     assert!(results(&report) == ["present"; 2] && run.stderr.matches("--tag c`").count() == 2, "{run:?}");
-    let kept = world.run(&["forget", "--keep-last", "1"]);
+    let kept = world.run(&["forget", "--keep-last", "1", "--host", "web1"]);
     assert!(kept.stdout.contains("--imported") && both.snapshots().len() == 2, "{kept:?}");
-    assert_eq!(world.json(&["forget", "--keep-last", "1", "--imported", "--json"])["forgotten"], 1);
+    assert_eq!(
+        world.json(&["forget", "--keep-last", "1", "--imported", "--host", "web1", "--json"])["forgotten"],
+        1
+    );
     assert_eq!(results(&both.import(&[], 0).0), ["forgotten", "present"]);
 }
 

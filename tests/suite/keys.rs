@@ -265,7 +265,7 @@ fn after_a_rotation_the_old_keys_read_old_data_but_no_new_data() {
         assert!(run.status == Some(0) && !run.stderr.contains("warning"), "{run:?}");
     }
     let source = world.path("source");
-    let restored = world.restore(&source, "out", &[]);
+    let restored = world.restore(&source, "out", &["--host", "web1"]);
     assert_eq!(restored.status, Some(0), "{restored:?}");
     assert_same(&source, &world.path("out"));
     let mut command = world.command(&["snapshots"]);

@@ -170,8 +170,10 @@ impl Site {
         let snapshots: Vec<Value> = snapshots["snapshots"].as_array().unwrap().iter().map(of).collect();
         self.ok(&format!("runbook fetch greet --force --dir fetched{options}"));
         let roster = self.run(&format!("host list{options}")).stdout;
+        let hosts: String =
+            snapshots.iter().map(|one| format!(" --host={}", one[0].as_str().unwrap())).collect();
         let protected = self
-            .run(&format!("forget --keep-last 1 --dry-run --json{options}"))
+            .run(&format!("forget --keep-last 1 --dry-run --json{hosts}{options}"))
             .stdout
             .matches("protected")
             .count();

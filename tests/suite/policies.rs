@@ -131,7 +131,12 @@ impl Roles {
         self.ok("restorer", &["restore", &what, "--target", "out", "--verify"]);
         assert_same(&source, &self.sandbox.path("out"));
         self.ok("restorer", &["check", "--read-data"]);
-        for words in [&["protect", "latest"][..], &["forget", "--keep-last", "1"], &["prune"], &["check"]] {
+        for words in [
+            &["protect", "latest"][..],
+            &["forget", "--keep-last", "1", "--host", "web1"],
+            &["prune"],
+            &["check"],
+        ] {
             self.ok("maintainer", words);
         }
         let recipient = self.identity("another");

@@ -260,13 +260,16 @@ fn the_key_of_an_early_slot_is_revoked_if_a_snapshot_identifies_it() {
     let golden = Golden::first();
     let slot = files_below(&golden.sandbox.path("repository/keys")).pop().unwrap();
     let stolen = fs::read(&slot).unwrap();
-    let removed = golden.json("restorer", "key remove web2");
+    // The other early slots prevent a rotation.
+    let run = golden.run("restorer", 3, "key remove web2 --json");
+    assert!(run.stderr.contains("can still read new backups"), "{run:?}");
+    let removed: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
     assert_eq!((&removed["revoked"], &removed["snapshots"]), (&json!(true), &json!(1)));
     fs::write(slot.with_file_name("writer-web2-00000000.age"), stolen).unwrap();
     assert!(golden.run("web2", 12, "backup keys --host web2").stderr.contains("was removed"));
     assert_eq!(golden.ids("restorer").len(), 3);
     // This key has signed no snapshot.
-    let run = golden.run("restorer", 0, "key remove keeper --json");
+    let run = golden.run("restorer", 3, "key remove keeper --json");
     assert!(run.stdout.contains("\"revoked\":false") && run.stderr.contains("is not revoked"), "{run:?}");
     golden.run("maintainer", 12, "snapshots");
 }

@@ -339,7 +339,8 @@ fn a_key_slot_left_on_a_replica_is_reported_and_deleted_by_the_next_sync() {
     let slot = world.objects("a").into_iter().find(is_new).unwrap();
     let both = lists("a");
     world.lose("c");
-    let run = world.expect(6, &["key", "remove", slot.file_stem().unwrap().to_str().unwrap()]);
+    let run =
+        world.expect(6, &["key", "remove", slot.file_stem().unwrap().to_str().unwrap(), "--not-stolen"]);
     assert!(run.stderr.contains("replica c"), "{run:?}");
     world.reconnect("c");
     assert!(both > one);

@@ -67,7 +67,7 @@ fn a_pack_is_not_rewritten_while_it_is_billed() {
     let machine = set_up(&fake, "&billed-for=36000d");
     fs::remove_file(machine.path("data/1")).unwrap();
     expect_status(&machine, "backup files", 0);
-    expect_status(&machine, "forget --keep-last 1 --force --prune", 0);
+    expect_status(&machine, "forget --keep-last 1 --force --yes --prune", 0);
     assert!(
         expect_status(&machine, "prune --max-unused 0% --json", 3).stdout.contains("\"packs_repacked\":0")
     );

@@ -166,7 +166,7 @@ fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_stolen_key_can_dam
 
     let run = admin.run(&sshd.url("sftp", &repo, "web1"), &["snapshots"]);
     assert!(run.status == Some(1) && run.stderr.contains("use an ssh:// address"), "{run:?}");
-    let run = admin.run(&as_web1, &["forget", "--keep-last", "1", "--prune"]);
+    let run = admin.run(&as_web1, &["forget", "--keep-last", "1", "--host", "web1", "--yes", "--prune"]);
     assert_ne!(run.status, Some(0), "even the repository's best key gets no further with this login");
     admin.must(&url, &["check", "--read-data"]);
     admin.expect_restored(&url, &web1.path("www"));

@@ -307,7 +307,7 @@ fn machines_with_one_host_name_keep_their_snapshots_apart() {
     assert!(run.stdout == "b2" && run.stderr.contains(&told), "{run:?}");
     assert_eq!(run_on_machine(&world, "a", &["cat", &file.replace("latest", "latest~1")]).stdout, "a1");
     // One machine's snapshots never displace another's.
-    let run = run_on_machine(&world, "a", &["forget", "--keep-last", "1", "--force"]);
+    let run = run_on_machine(&world, "a", &["forget", "--keep-last", "1", "--force", "--host", &host]);
     assert!(run.status == Some(0) && run.stdout.contains("2 snapshots forgotten"), "{run:?}");
     assert_eq!(run_on_machine(&world, "a", &["cat", &file]).stdout, "a2");
     // A reinstalled machine continues from the existing snapshots.

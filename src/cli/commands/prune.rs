@@ -251,7 +251,8 @@ fn prune_repository(
     let client = repository.client();
     let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     metrics.replicas = state.map(|state| state.replicas.iter().map(ReplicaHealth::from).collect());
-    let leftovers = choice.map(|choice| purge::after_prune(context, choice, repository, &report)).unwrap_or_default();
+    let leftovers =
+        choice.map(|choice| purge::after_prune(context, choice, repository, &report)).unwrap_or_default();
     leftovers.iter().for_each(|finding| context.output.warning(finding));
     if let Some(pack) = report.damaged.first() {
         let text = format!("pack {pack} is damaged, so any other copies of its data were kept");

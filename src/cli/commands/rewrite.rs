@@ -254,7 +254,9 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
         ));
     }
     if document.has_removed() {
-        text.push_str("the next `lifeboat prune` deletes the removed data; copies in other repositories keep it\n");
+        text.push_str(
+            "the next `lifeboat prune` deletes the removed data; copies in other repositories keep it\n",
+        );
     }
     if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
 }

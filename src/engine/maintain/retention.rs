@@ -541,7 +541,10 @@ mod tests {
             assert_eq!(first_whole(policy(&rules)), Some(first), "{daily}");
         }
         let within = CalendarInterval::parse("0d").ok();
-        assert_eq!(first_whole(RetentionPolicy { within, ..policy(&[(RetentionPeriod::Year, "1")]) }), Some(56));
+        assert_eq!(
+            first_whole(RetentionPolicy { within, ..policy(&[(RetentionPeriod::Year, "1")]) }),
+            Some(56)
+        );
         assert_eq!(first_whole(RetentionPolicy { last: Some(1), ..policy(&[]) }), Some(58));
     }
 
@@ -618,7 +621,9 @@ mod tests {
     #[test]
     fn a_bare_m_is_refused_and_intervals_follow_the_calendar() {
         assert!(CalendarInterval::parse("3m").unwrap_err().contains("`mo`"));
-        for (text, shown) in [("14d", "14d"), ("1y6mo", "1y6mo"), ("2w", "14d"), ("90min", "1h30min"), ("0h", "0d")] {
+        for (text, shown) in
+            [("14d", "14d"), ("1y6mo", "1y6mo"), ("2w", "14d"), ("90min", "1h30min"), ("0h", "0d")]
+        {
             assert_eq!(CalendarInterval::parse(text).unwrap().to_string(), shown);
         }
         for wrong in ["", "d", "1", "1x", "-1d", "99999999999y", "2000y"] {

@@ -127,7 +127,11 @@ impl<'a> RemakeTarget<'a> {
     }
 
     /// Like [`Self::forget`]. If `needs_purge`, the next prune deletes every byte that only they had.
-    pub(crate) fn forget_with_purge(&self, snapshots: Vec<SnapshotId>, needs_purge: bool) -> Result<(), RemakeError> {
+    pub(crate) fn forget_with_purge(
+        &self,
+        snapshots: Vec<SnapshotId>,
+        needs_purge: bool,
+    ) -> Result<(), RemakeError> {
         if snapshots.is_empty() {
             return Ok(());
         }

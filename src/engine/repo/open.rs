@@ -232,7 +232,8 @@ impl Repository {
     /// Records that the keys were rotated to generation `number`, so that an older copy of the store is refused.
     pub(in crate::repo) fn record_generation(&self, number: u32) {
         // This fails only if a later generation is recorded already.
-        let _ = LocationPin::of(&self.paths.state, &self.client.location()).check_generation(self.id(), number);
+        let _ =
+            LocationPin::of(&self.paths.state, &self.client.location()).check_generation(self.id(), number);
     }
 
     /// This machine's [`SnapshotMachine::identity`].

@@ -224,7 +224,8 @@ impl RotationStatus {
 
     /// Reports a disk that still has data that `rewrite` has removed from another.
     pub(crate) fn purge_problem(&self) -> Option<HealthProblem> {
-        let (disk, command) = self.rotation.in_use().find_map(|disk| Some((disk, disk.purge_commands.first()?)))?;
+        let (disk, command) =
+            self.rotation.in_use().find_map(|disk| Some((disk, disk.purge_commands.first()?)))?;
         let text = format!("{} still has data that `rewrite` has removed; connect it", disk.name);
         Some(HealthProblem::new(&self.repository, text, command.clone()).acknowledgeable())
     }

@@ -36,12 +36,14 @@ impl FleetRetention {
     ) -> Result<Option<Self>, Failure> {
         let (inputs, name) = (health::collect_inputs(context, false)?, context.repository(job)?.title());
         let jobs = &context.settings()?.job;
-        let is_unknown = |group: &SnapshotGroup| group.job.as_ref().is_some_and(|job| !jobs.contains_key(job));
+        let is_unknown =
+            |group: &SnapshotGroup| group.job.as_ref().is_some_and(|job| !jobs.contains_key(job));
         if groups.iter().all(|group| group.host == inputs.host && !(may_overrule && is_unknown(group))) {
             return Ok(None);
         }
         let all = inputs.host_list(&health::query_view(repository, &name)?.0);
-        let (mut unconfigured, entries): (Vec<_>, Vec<_>) = all.into_iter().partition(|entry| inputs.is_own(entry));
+        let (mut unconfigured, entries): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|entry| inputs.is_own(entry));
         unconfigured.retain(|entry| !jobs.contains_key(&entry.job));
         Ok(Some(Self { repository: name, inputs, entries, unconfigured }))
     }

@@ -126,7 +126,11 @@ pub fn forget(
 }
 
 /// Asks before `plans` forget a snapshot that its job's policy keeps. A run that changes nothing only says so.
-fn confirm_overruling(request: &ForgetOptions, plans: &[GroupPlan], context: &Context) -> Result<(), Failure> {
+fn confirm_overruling(
+    request: &ForgetOptions,
+    plans: &[GroupPlan],
+    context: &Context,
+) -> Result<(), Failure> {
     let mut items = Vec::new();
     for GroupPlan { group, kept_by_job, .. } in plans {
         let name = group.job.clone().unwrap_or_else(|| format::paths(&group.sources));
@@ -139,7 +143,10 @@ fn confirm_overruling(request: &ForgetOptions, plans: &[GroupPlan], context: &Co
         return Ok(());
     }
     let total = items.len() as u64;
-    let summary = format!("this overrules a job's own policy for {}", format::pluralize(total, "snapshot", "snapshots"));
+    let summary = format!(
+        "this overrules a job's own policy for {}",
+        format::pluralize(total, "snapshot", "snapshots")
+    );
     if !request.makes_changes() {
         context.output.note(&summary);
         return Ok(());

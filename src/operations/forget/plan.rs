@@ -183,7 +183,8 @@ pub(crate) fn plan(
     let groups = group(readable, &visibility, repository.id());
     let first_job =
         if let ForgetScope::Jobs(jobs) = scope { jobs.first().map(|(_, job)| *job) } else { None };
-    let fleet = FleetRetention::read(context, (repository, first_job), &groups, !request.follows_configuration())?;
+    let fleet =
+        FleetRetention::read(context, (repository, first_job), &groups, !request.follows_configuration())?;
     let sources = PolicySources { request, scope, repository, fleet: fleet.as_ref(), context };
     let unacknowledged = unacknowledged_snapshots(repository)?;
     for mut group in groups {

@@ -83,7 +83,8 @@ impl Purge {
     /// Clears the packs of which `marked` needs every chunk.
     pub(super) fn clear_needed(&mut self, marked: &MarkResult) -> Result<(), CollectError> {
         let partly_unneeded = marked.packs_with_unneeded_chunks()?;
-        self.suspects.retain(|name| !marked.needed_packs.contains_key(name) || partly_unneeded.contains(name));
+        self.suspects
+            .retain(|name| !marked.needed_packs.contains_key(name) || partly_unneeded.contains(name));
         Ok(())
     }
 
@@ -206,7 +207,8 @@ fn delete_quarantined(client: &Client, permit: &PrunePermit) -> Result<u64, Stor
         return Ok(0);
     }
     let stored = stored_packs(client)?;
-    let original = |key: &ObjectKey| pack_of(key.as_str().strip_prefix(QUARANTINE_PREFIX)?.rsplit_once('.')?.0);
+    let original =
+        |key: &ObjectKey| pack_of(key.as_str().strip_prefix(QUARANTINE_PREFIX)?.rsplit_once('.')?.0);
     copies.retain(|key| original(key).is_some_and(|name| !stored.contains(&name)));
     match permit.delete(client, &copies) {
         Err(StoreError::Denied { .. }) => Ok(copies.len() as u64),

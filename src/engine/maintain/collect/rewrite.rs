@@ -111,7 +111,8 @@ impl CollectRun<'_> {
             let stored_before = std::mem::take(&mut survey.stored_packs);
             drop(survey);
             // A second copy of a chunk must not keep a pack that has to be purged.
-            let disfavored = self.purge.as_ref().map_or(rewritten.clone(), |purge| &rewritten | purge.suspects());
+            let disfavored =
+                self.purge.as_ref().map_or(rewritten.clone(), |purge| &rewritten | purge.suspects());
             (survey, marked) = self.mark(live, &disfavored, &HashSet::new(), Some(&marked))?;
             // A failed repack or regroup does not return the names of the packs that it wrote.
             let is_from_this_run = |name: &PackName| {

@@ -90,7 +90,12 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview
     let visible = listed.into_iter().zip(is_visible).filter(|(_, is_visible)| *is_visible);
     let mut snapshots: Vec<Snapshot> = visible.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
     machines::label_clones(snapshots.iter_mut());
-    Ok(HostsOverview { hosts: host_infos(&registry, &snapshots, &revoked), snapshots, has_loss, awaits_purge })
+    Ok(HostsOverview {
+        hosts: host_infos(&registry, &snapshots, &revoked),
+        snapshots,
+        has_loss,
+        awaits_purge,
+    })
 }
 
 /// Whether this machine has an earlier [`overview`] to build on.

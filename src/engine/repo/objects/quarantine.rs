@@ -1,7 +1,7 @@
 //! Quarantines the objects that `repair` replaces or removes, below the prefix aside/.
 //!
 //! An object that looks damaged may be nearly intact, or belong to another program. Nothing reads the quarantine, and
-//! no version of `check` or `prune` touches it; the user deletes it. If the store refuses the copy, it is saved in this
+//! only a purge deletes from it, the copies of deleted packs. If the store refuses the copy, it is saved in this
 //! machine's state directory.
 
 use bytes::Bytes;

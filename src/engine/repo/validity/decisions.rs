@@ -172,7 +172,8 @@ impl Decisions {
     /// The names of the decisions that ask for a purge, and were not undone.
     pub fn purge_requests(&self) -> impl Iterator<Item = SnapshotId> {
         let is_request = |one: &&Decision| {
-            let is_in_force = |id: &SnapshotId| self.is_forgotten(id) && !self.undone.contains(&(one.name, *id));
+            let is_in_force =
+                |id: &SnapshotId| self.is_forgotten(id) && !self.undone.contains(&(one.name, *id));
             one.needs_purge && one.snapshots.iter().any(is_in_force)
         };
         self.all.iter().filter(is_request).map(|one| one.name)

@@ -62,7 +62,9 @@ pub enum SlotError {
         slots.join(", ")
     )]
     LegacySlots { slots: Vec<String> },
-    #[error("the keys were not rotated, because no restorer's slot would get them; add one with `lifeboat key add`")]
+    #[error(
+        "the keys were not rotated, because no restorer's slot would get them; add one with `lifeboat key add`"
+    )]
     NoRestorerLeft,
     #[error("the keys were rotated by somebody else at the same time")]
     ConcurrentRotation,
@@ -114,7 +116,9 @@ impl SlotError {
             | SlotError::List { source }
             | SlotError::OldSlotNotDeleted { source, .. } => source.kind(),
             SlotError::NoSuchSlot { .. } | SlotError::Ambiguous { .. } => ErrorKind::Usage,
-            SlotError::LastRestorer { .. } | SlotError::LegacySlots { .. } | SlotError::NoRestorerLeft => ErrorKind::Failed,
+            SlotError::LastRestorer { .. } | SlotError::LegacySlots { .. } | SlotError::NoRestorerLeft => {
+                ErrorKind::Failed
+            }
         }
     }
 }
