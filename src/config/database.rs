@@ -109,6 +109,11 @@ impl DatabaseSettings {
         self.point_in_time.is_some() && self.engine().is_some_and(DatabaseEngine::has_binlog)
     }
 
+    /// True if the server archives its WAL in a container, which loses the archiver when it is recreated.
+    pub fn archives_in_container(&self) -> bool {
+        self.point_in_time.is_some() && self.container.is_some() && !self.archives_binlog()
+    }
+
     /// The first invalid setting, as (key, reason).
     pub(crate) fn validation_error(&self) -> Option<(&'static str, String)> {
         let missing_key =

@@ -3,6 +3,9 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use engine::filter::typed_pattern;
+use engine::sys::file::absolute;
+
 use crate::values::parse_size;
 
 /// Options that exclude files.
@@ -18,6 +21,8 @@ pub struct ExcludeArgs {
     /// `*.tmp` matches /a/x.tmp; `.cache` matches /home/anna/.cache and everything in it; `build/out` matches
     /// /src/build/out; `/var/tmp` matches only that path, and not /srv/var/tmp; `/home/*/.cache/` matches the
     /// .cache directory in each home directory; `/var/tmp/*` keeps the directory itself, but empty.
+    ///
+    /// `./private` is that path in the working directory or, if no source is there, at the top of each source.
     ///
     /// `!PATTERN` re-includes files that an earlier pattern excluded, because the last match wins. It has no effect
     /// inside a directory that is itself excluded. So `/srv/*` and `!/srv/www` keep only /srv/www.
@@ -61,4 +66,17 @@ pub struct ExcludeArgs {
     /// elsewhere is included.
     #[arg(long, short = 'x')]
     pub one_file_system: bool,
+}
+
+impl ExcludeArgs {
+    /// These options for a backup of `sources`, with patterns that no longer depend on the working directory.
+    pub fn anchored(&self, sources: &[PathBuf]) -> Self {
+        let anchor = |patterns: &[String]| patterns.iter().map(|one| anchor_typed(one, sources)).collect();
+        Self { exclude: anchor(&self.exclude), iexclude: anchor(&self.iexclude), ..self.clone() }
+    }
+}
+
+/// What a `pattern` from the command line means for `sources`, which may be unknown.
+pub fn anchor_typed(pattern: &str, sources: &[PathBuf]) -> String {
+    typed_pattern(pattern, &absolute("."), sources)
 }

@@ -75,6 +75,7 @@ fn build_filter(job: &JobSettings, home: &HomeDir) -> Result<Filter, String> {
         iexclude: job.iexclude.clone(),
         exclude_files: job.exclude_files.iter().map(|path| read(path)).collect::<Result<_, _>>()?,
         home: home.clone(),
+        sources: job.sources.clone(),
         ..FilterOptions::default()
     };
     Filter::new(options).map_err(|error| error.to_string())

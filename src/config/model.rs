@@ -226,6 +226,7 @@ impl JobSettings {
             exclude_files: files.map_err(|error| error.to_string())?,
             one_file_system: self.one_file_system.unwrap_or(false),
             home: home.clone(),
+            sources: self.sources.clone(),
             ..FilterOptions::default()
         };
         Ok(Filter::new(options).map_err(|error| error.to_string())?.snapshot_rules().unwrap_or_default())

@@ -21,6 +21,7 @@ pub mod runbook;
 pub mod schedule;
 pub mod setup;
 pub mod status;
+pub mod wal_archiver;
 
 #[cfg(test)]
 use testutils as _;

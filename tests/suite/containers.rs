@@ -124,7 +124,13 @@ fn a_cluster_in_a_container_is_recovered_to_a_point_in_time() {
         ends 13 $LB wal setup --apply
         podman restart -t 1 db; wait_for ask 'SELECT 1'
         ends 0 $LB wal setup
+        if podman exec db grep -rl signing_seed /var/lib/postgresql/data; then exit 1; fi
+        # A new container lacks the archiver, and gets it back with the same key.
+        $LB key list > keys
+        podman rm -f -t 5 db; start -v $PWD/repo:/backups
+        ends 0 $LB wal archive j; ends 0 $LB wal setup
         ends 0 $LB backup j
+        $LB key list | diff keys -
         ask "CREATE TABLESPACE cold LOCATION '/cold'"
         ask 'CREATE TABLE t TABLESPACE cold AS SELECT 1 AS n'
         moment=$(ask 'SELECT clock_timestamp()')

@@ -201,6 +201,7 @@ mod plan_sandbox;
 mod point_in_time;
 mod policies;
 mod ports;
+mod private_files;
 mod program;
 mod progress;
 mod properties;

@@ -6,6 +6,7 @@
 mod cluster;
 mod faults;
 mod locations;
+mod secrets;
 mod stock;
 
 use std::fs;

@@ -37,7 +37,7 @@ const LAYERS: &[(&str, &[&[&str]])] = &[
             &["drill_records", "kit_secrets"],
             &["bootstrap", "ci_runner", "database_server", "inventory", "notify"],
             &["finish", "kit", "runbook"],
-            &["status"],
+            &["status", "wal_archiver"],
             &["backup", "drill", "forget", "keys", "purge", "rescue", "schedule"],
             &["setup"],
         ],

@@ -127,7 +127,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let all_snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
     let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
     let changes = RewriteOptions {
-        exclude: args.exclude.clone(),
+        exclude: args.exclude.iter().map(|pattern| config::excludes::anchor_typed(pattern, &[])).collect(),
         add_tags: args.tag.clone(),
         remove_tags: args.untag.clone(),
     };

@@ -24,9 +24,10 @@ use engine::repo::wal::base::known_fault;
 use engine::restore::guard::RestoreGuards;
 use engine::sys::command::Invocation;
 use machine::action::CommandLine;
-use machine::action::recovery::ClusterRecovery;
+use machine::action::recovery::{ClusterRecovery, ClusterRole};
 use serde::Serialize;
 
+use crate::cluster::archiver::ArchiverLocation;
 use crate::cluster::recover::fetch::StagedBackup;
 use crate::cluster::recover::replaced::ReplacedCluster;
 use crate::cluster::recover::replay::ReplayOutcome;
@@ -100,6 +101,13 @@ pub fn recover(
     };
     let mut recovered =
         start::complete(recovered, &target, &mut server, config, (context.dump, replay_outcome.has_run));
+    if matches!(recovery.purpose, ClusterRole::Successor | ClusterRole::Standby)
+        && target.layout.mounts.is_none()
+        && matches!(ArchiverLocation::of_directory(&target.data.dir), ArchiverLocation::Lost(_))
+    {
+        let text = "the archiver's keys are in no base backup; once the server runs, `lifeboat wal setup --apply` installs them";
+        recovered.remarks.push(text.into());
+    }
     if target.is_delta() && !recovered.kept.is_empty() {
         recovered
             .remarks

@@ -41,6 +41,13 @@ struct WalExtent {
     timeline: u32,
 }
 
+/// Who signs a server's WAL, as its data directory tells.
+enum ArchiverSigner {
+    Host(String),
+    /// The key itself, in a cluster that was set up before 0.5.0.
+    Key(Zeroizing<Vec<u8>>),
+}
+
 /// A base backup in progress.
 struct BaseBackupWriter<'a> {
     source: &'a DumpSource,
@@ -49,8 +56,8 @@ struct BaseBackupWriter<'a> {
     layout: ClusterLayout,
     /// The name of the slot, unless the server had no free slot.
     slot: Option<String>,
-    /// The archiver's key as found in the tar, for a role that may not read files.
-    key: Option<Zeroizing<Vec<u8>>>,
+    /// What the tar says about the archiver's key, for a role that may not read files.
+    archiver_signer: Option<ArchiverSigner>,
     sink: &'a mut dyn AttachmentSink,
 }
 
@@ -74,7 +81,8 @@ impl DumpSource {
 
         let slot = "SELECT slot_name FROM pg_create_physical_replication_slot('lifeboat_' || pg_backend_pid(), true, true)";
         let slot = session.try_query(slot)?;
-        let mut writer = BaseBackupWriter { source: self, session, facts, layout, slot, key: None, sink };
+        let mut writer =
+            BaseBackupWriter { source: self, session, facts, layout, slot, archiver_signer: None, sink };
         let (extent, DumpManifest { restore, databases, .. }) =
             match local_data_dir.as_deref().filter(|_| self.spec.server.options.is_empty()) {
                 Some(data) => writer.save_as_files(data)?,

@@ -11,7 +11,7 @@ use crate::backup::guard::QuiesceHook;
 use crate::backup::options::{BackupOptions, BackupSource};
 use crate::backup::roots::{ResolvedSources, resolve};
 use crate::backup::stream;
-use crate::filter::{ExcludeRules, Filter};
+use crate::filter::{ExcludeRules, Filter, FilterOptions};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Contributor, DIRECTORY};
 use crate::sources::files_cache::{FilesCache, FilesCacheWriter};
@@ -147,8 +147,9 @@ fn contentless_notice(path: &Path) -> Option<String> {
 
 /// Resolves the sources and compiles the rules, before anything is opened.
 pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> {
-    let filter =
-        Filter::new(options.filter.clone()).map_err(|error| BackupError::Usage(error.to_string()))?;
+    let sources = if let BackupSource::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
+    let filter = Filter::new(FilterOptions { sources, ..options.filter.clone() })
+        .map_err(|error| BackupError::Usage(error.to_string()))?;
     let show = |path: &PathBuf| show_path(path.as_os_str().as_bytes());
     let mut resolved = ResolvedSources::default();
     let mut requested_names = Vec::new();

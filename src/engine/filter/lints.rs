@@ -1,13 +1,14 @@
-//! Lints for patterns that are valid but probably mistaken, such as two on one line, or a leading `./`.
+//! Lints for patterns that are valid but probably mistaken, such as two on one line.
 //!
 //! Any of them could be a file's real name, so they keep their meaning and get a warning. Escaping the suspicious
 //! character with a backslash silences the warning.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::filter::negations;
 use crate::filter::pattern::{FilterRule, is_blank_or_comment, trim};
+use crate::filter::relative::{is_relative, literal_prefix};
 use crate::filter::rules::RuleSet;
 use crate::sys::error::show_path;
 use crate::sys::home::{find_placeholder, unknown_user};
@@ -57,9 +58,7 @@ pub fn lint_pattern(pattern: &str) -> Option<&'static str> {
     let is_quoted =
         |quote: char| unescaped.starts_with(quote) && unescaped[1..].trim_end_matches(',').ends_with(quote);
     Some(match () {
-        () if unescaped.split('/').any(|name| name == "." || name == "..") => {
-            "paths are matched without `.` or `..` components"
-        }
+        () if unescaped.split('/').next() == Some("..") => "`..` has no meaning here; write the full path",
         () if find_placeholder(&unescaped).is_some() => {
             "`~` and variables are not expanded here; write the full path"
         }
@@ -128,6 +127,20 @@ pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Ve
             let is_checked = rule.origin.line.is_none() && is_new && !sources.is_empty();
             is_checked && spellings.iter().all(|rule| is_outside(rule, &sources))
         };
+        let names_nothing = |rule: &&FilterRule| {
+            let path = literal_prefix(&rule.spelling);
+            path.is_relative() || path.symlink_metadata().is_err()
+        };
+        if is_relative(&rule.text)
+            && !rule.ignore_case
+            && !sources.is_empty()
+            && spellings.iter().all(names_nothing)
+        {
+            return new_lint(
+                "is unlikely to match",
+                "`./` means the top of a source, and none has this path",
+            );
+        }
         let why = spellings.iter().map(|rule| lint_pattern(&rule.spelling)).min()?;
         let outside_reason =
             "a leading slash means the root of the file system, and this path is outside all sources";
@@ -140,10 +153,7 @@ pub(super) fn lint_rules(set: &RuleSet, sources: &[PathBuf], is_new: bool) -> Ve
 /// True if `rule` is anchored at a path that is neither inside a source nor an ancestor of one.
 fn is_outside(rule: &FilterRule, sources: &[PathBuf]) -> bool {
     let pattern = rule.spelling.strip_prefix('!').unwrap_or(&rule.spelling);
-    let literal_prefix = Path::new(pattern)
-        .iter()
-        .take_while(|name| !name.as_encoded_bytes().iter().any(|byte| b"*?[\\".contains(byte)));
-    let literal_prefix: PathBuf = literal_prefix.collect();
+    let literal_prefix = literal_prefix(pattern);
     let overlaps =
         |source: &PathBuf| literal_prefix.starts_with(source) || source.starts_with(&literal_prefix);
     pattern.starts_with('/') && !rule.ignore_case && !sources.iter().any(overlaps)
@@ -156,13 +166,13 @@ mod tests {
     #[test]
     fn slips_are_questioned_and_usual_patterns_are_not() {
         let slips =
-            ["./a", "*.key # c", "*.a, *.b", "*.a *.b", "\"*.a\"", "*.{a,b}", "a\\b", "$USER/a", "a "];
+            ["../a", "*.key # c", "*.a, *.b", "*.a *.b", "\"*.a\"", "*.{a,b}", "a\\b", "$USER/a", "a "];
         for pattern in slips {
             assert!(lint_pattern(pattern).is_some(), "{pattern}");
         }
         let usual =
             ["*~", "~$*", "#*#", ".#*", "$RECYCLE.BIN/", "My Documents", "a\\, b", "a\\ ", "[, ]", "'"];
-        for pattern in usual.into_iter().chain(["*,v", "..*", "Icon\r", "!/a/**", "Track #1.mp3"]) {
+        for pattern in usual.into_iter().chain(["./a", "*,v", "..*", "Icon\r", "!/a/**", "Track #1.mp3"]) {
             assert_eq!(lint_pattern(pattern), None, "{pattern}");
         }
     }

@@ -8,6 +8,7 @@ use std::io::Read as _;
 use crate::base::text_decode;
 use crate::filter::pattern::{self, FilterRule, PatternOrigin};
 use crate::filter::reason::{CACHE_TAG, FilterError};
+use crate::filter::relative::{anchor, is_relative};
 use crate::filter::rules::RuleSet;
 use crate::filter::spellings::unicode_variants;
 use crate::sys::dir::{DirHandle, DirListing, StatEntry};
@@ -160,6 +161,7 @@ fn parse_lines(contents: &[u8], file_path: &str, warnings: &mut Vec<String>) -> 
                 if let Some(trimmed) = rule.trimmed() {
                     variants.extend([trimmed.to_owned()].into_iter().chain(unicode_variants(trimmed)));
                 }
+                variants.extend(is_relative(&rule.text).then(|| anchor(&rule.text, "/".as_ref())).flatten());
                 let variants: Vec<FilterRule> =
                     variants.iter().flat_map(|other| rule.variant(other, false)).collect();
                 rules.extend([rule].into_iter().chain(variants));

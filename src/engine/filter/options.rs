@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::filter::links::resolve_symlinks;
 use crate::filter::pattern::{self, FilterRule, PatternOrigin};
 use crate::filter::reason::FilterError;
+use crate::filter::relative::{anchor, is_relative, source_directories, without_dots};
 use crate::filter::rules::RuleSet;
 use crate::filter::spellings::{expand_home, printed_names, unicode_variants};
 use crate::sys::error::{SysResult, show_path};
@@ -46,6 +47,8 @@ pub struct FilterOptions {
     pub own_dirs: Vec<PathBuf>,
     /// What `~/` and `$HOME/` at the start of a pattern stand for.
     pub home: HomeDir,
+    /// What `./` at the start of a pattern stands for. A backup fills it in.
+    pub sources: Vec<PathBuf>,
 }
 
 impl Default for FilterOptions {
@@ -63,6 +66,7 @@ impl Default for FilterOptions {
             ignore_files: true,
             own_dirs: Vec::new(),
             home: HomeDir::default(),
+            sources: Vec::new(),
         }
     }
 }
@@ -110,9 +114,11 @@ pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<FilterRule>, Fi
         }
     }
     check_limits(&raw_patterns)?;
+    let needs_sources = raw_patterns.iter().any(|(text, ..)| is_relative(pattern::trim(text)));
+    let sources = if needs_sources { source_directories(&options.sources) } else { Vec::new() };
     let mut rules = Vec::with_capacity(raw_patterns.len());
     for (text, origin, ignore_case) in raw_patterns {
-        let variants = parse_with_variants(&text, origin.clone(), ignore_case, &options.home);
+        let variants = parse_with_variants(&text, origin.clone(), ignore_case, &options.home, &sources);
         rules.extend(variants.map_err(|problem| pattern_error(&text, &origin, problem))?);
     }
     Ok(rules)
@@ -158,24 +164,34 @@ fn parse_interpretations(
     Ok([first].into_iter().chain(others).collect())
 }
 
-/// The rules for `text`, and a copy for each other spelling: trimmed, with `~` expanded, with symlinks resolved, and in
-/// the other Unicode normal form.
+/// The rules for `text`, and a copy for each other spelling: trimmed, with `~` expanded, below each of `sources`, without
+/// dots, with symlinks resolved, and in the other Unicode normal form.
 fn parse_with_variants(
     text: &str,
     origin: PatternOrigin,
     ignore_case: bool,
     home: &HomeDir,
+    sources: &[PathBuf],
 ) -> Result<Vec<FilterRule>, String> {
     let mut rules = parse_interpretations(text, &origin, ignore_case)?;
-    if rules[0].is_literal {
+    if rules[0].is_literal && !is_relative(text) {
         return Ok(rules);
     }
     let rule = rules[0].clone();
     let mut spellings: Vec<String> = Vec::new();
-    for text in [text].into_iter().chain(rule.trimmed()) {
+    let relative_names = rules[1..].iter().map(|name| &*name.spelling).filter(|name| is_relative(name));
+    for text in [&*rule.spelling].into_iter().chain(rule.trimmed()).chain(relative_names) {
         let expanded = expand_home(text, home);
-        let resolved = resolve_symlinks(expanded.as_deref().unwrap_or(text));
-        spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(resolved));
+        let mut paths = Vec::from_iter(without_dots(expanded.as_deref().unwrap_or(text)).or(expanded));
+        paths.extend(sources.iter().filter(|_| is_relative(text)).filter_map(|source| anchor(text, source)));
+        spellings.push(text.to_owned());
+        if paths.is_empty() {
+            spellings.extend(resolve_symlinks(text));
+        }
+        for path in paths {
+            let resolved = resolve_symlinks(&path);
+            spellings.extend([path].into_iter().chain(resolved));
+        }
     }
     let variants: Vec<String> = spellings.iter().map(String::as_str).flat_map(unicode_variants).collect();
     for other in spellings.iter().skip(1).chain(&variants) {

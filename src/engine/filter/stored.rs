@@ -53,8 +53,13 @@ impl EntryPatterns {
 }
 
 fn rules_of(text: &str) -> Result<Vec<FilterRule>, FilterError> {
-    let parse =
-        |text: String| parse_rules(&FilterOptions { exclude: vec![text], ..FilterOptions::default() });
+    let parse = |text: String| {
+        parse_rules(&FilterOptions {
+            exclude: vec![text],
+            sources: vec!["/".into()],
+            ..FilterOptions::default()
+        })
+    };
     let Some(path) = unescape(text).filter(|path| path.is_absolute()) else { return parse(text.to_owned()) };
     let names = bytes_of(&path).split(|byte| *byte == b'/').filter(|name| !name.is_empty());
     let names: Vec<&[u8]> = names.collect();
@@ -102,6 +107,7 @@ mod tests {
             ("uploads/", "/srv/s24/www/app/uploads", true),
             ("/www/app/uploads", "/srv/s24/www/app/uploads", true),
             ("/srv/s24/www/app/uploads", "/srv/s24/www/app/uploads", true),
+            ("./www/app/uploads", "/srv/s24/www/app/uploads", true),
             ("/app/uploads", "/srv/s24/www/app/uploads", false),
             ("uploads", "/srv/s24/www/app/uploads/new", false),
         ] {

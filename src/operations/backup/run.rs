@@ -10,8 +10,9 @@ use context::exit::{CommandResult, Failure};
 use context::rotation;
 use context::{Context, RepositoryChoice};
 use context::{locks, opening, repair_log, replicas, sole_copies};
+use database::client::DumpSource;
 use engine::backup::error::BackupError;
-use engine::backup::options::BackupOptions;
+use engine::backup::options::{BackupOptions, BackupSource};
 use engine::backup::prepare::{DamageDetector, PreparedSources, prepare};
 use engine::backup::report::BackupReport;
 use engine::backup::run::backup;
@@ -33,16 +34,19 @@ use monitoring::health::change::history::{FinishedSnapshot, LossHistory};
 use monitoring::health::record::{ReplicaHealth, RunMetrics, TaskHistory, TaskHistoryStore};
 use monitoring::health::report::title;
 
+use crate::backup::dumps::JobDump;
 use crate::backup::error::JobError;
 use crate::backup::post_backup::{self, JobOutcome};
 use crate::backup::request::BackupRequest;
 use crate::backup::spec::{BackupSpec, JobDestination};
 use crate::backup::{binlog, covered, databases, project, quiesce, task};
 use crate::inventory;
+use crate::kit::passphrase_files;
 use crate::status::host_report::RepositoryAccess;
 use crate::status::inventory::job_scopes;
 use crate::status::outage;
 use crate::status::rotation::record_write;
+use crate::wal_archiver;
 
 /// Shows a finished backup. It is called before the hook `after`, which may take long.
 pub type ShowResult<'a> = &'a dyn Fn(&JobOutcome) -> CommandResult;
@@ -118,6 +122,7 @@ impl<'a> JobRun<'a> {
         catch_up::restore_quorum(client, self.interrupt);
         let replica_set = replicas::replica_set(client).ok();
         replica_set.inspect(|set| set.allow_fallback(true));
+        self.repair_archivers(&backup_spec, &destination);
         let progress = self.progress();
         let engine =
             BackupContext { monitor: &*progress, interrupt: self.interrupt, clock: self.context.clock };
@@ -180,6 +185,21 @@ impl<'a> JobRun<'a> {
         self.report_backup(&outcome)?;
         show(&outcome)?;
         Ok(outcome)
+    }
+
+    /// A failure is no reason to skip the backup, which tests the archiving itself.
+    fn repair_archivers(&self, backup_spec: &BackupSpec, destination: &JobDestination) {
+        let Some((_, job)) = self.job.filter(|_| !self.is_other_repository) else { return };
+        for dump in &backup_spec.dumps {
+            let JobDump::Ready(spec) = dump else { continue };
+            let source = DumpSource { spec: (**spec).clone(), interrupt: self.interrupt.clone() };
+            if let Some(misplaced) = wal_archiver::find_misplaced(&source)
+                && let Err(failure) =
+                    wal_archiver::repair(misplaced, &destination.repository, job, self.context)
+            {
+                self.context.output.warn(failure.context(&spec.name).message_with_hint().trim_end());
+            }
+        }
     }
 
     /// The failure of a backup whose snapshot has missed the write quorum because of `cause`. It says where that lies.
@@ -252,6 +272,9 @@ impl<'a> JobRun<'a> {
         if let Some(job) = self.job.filter(|(_, job)| job.exclude_covered == Some(true)) {
             let project = backup_spec.project_record.as_ref().map(|own| &own.record);
             backup_spec.options.filter.exclude.extend(covered::patterns(job, project, self.context)?);
+        }
+        if let BackupSource::Paths(sources) = &backup_spec.options.source {
+            backup_spec.options.filter.exclude.extend(passphrase_files::patterns(sources, self.context));
         }
         backup_spec.dumps = self.job.map_or(Ok(Vec::new()), |job| databases::dumps(job, self.context))?;
         // A stopped project's files contain its complete databases, and there is no server to dump.

@@ -8,6 +8,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use config::excludes::ExcludeArgs;
 use config::model::{JobSettings, NamedJob};
 use config::protect::{FreezeSettings, SnapshotSettings};
 use context::Context;
@@ -275,9 +276,10 @@ fn backup_options(
         .or(defaults.read_concurrency);
     let level =
         read_options.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
+    let paths = if let BackupSource::Paths(paths) = &source { paths.as_slice() } else { &[] };
     Ok(BackupOptions {
+        filter: filter_options(&request.excludes.anchored(paths), context, settings)?,
         source,
-        filter: filter_options(request, context, settings)?,
         host,
         user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
         job: job.map(|(name, _)| name.to_owned()),
@@ -298,11 +300,10 @@ fn backup_options(
 }
 
 fn filter_options(
-    request: &BackupRequest,
+    excludes: &ExcludeArgs,
     context: &Context,
     settings: Option<&JobSettings>,
 ) -> Result<FilterOptions, Failure> {
-    let excludes = &request.excludes;
     let default = JobSettings::default();
     let job = settings.unwrap_or(&default);
     let text = |name: &OsString| {
@@ -329,9 +330,9 @@ fn filter_options(
         nodump: excludes.nodump || job.nodump.unwrap_or(false),
         xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
         one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
-        ignore_files: true,
         own_dirs: context.repository_directories(settings),
         home: context.environment.home(),
+        ..FilterOptions::default()
     })
 }
 

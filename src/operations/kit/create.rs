@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use context::container::own_host_or_warn;
 use context::exit::Failure;
 use context::opening::{self, prompts};
-use context::published::{RUNBOOKS_DIR, SiteFiles};
+use context::published::SiteFiles;
 use context::rotation;
 use context::{Context, RepositoryChoice};
 use engine::base::role::Role;
@@ -23,7 +23,7 @@ use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, atomic_write_with, create_private_dir};
 use engine::text::escape;
 use recovery::drill::tool_less::RESTORE_SCRIPT;
-use tar::Header;
+use tar::{EntryType, Header};
 
 use crate::kit::bootable::KitImage;
 use crate::kit::connection::{SSH_KEYS_FILE, StoreConnection};
@@ -32,10 +32,11 @@ use crate::kit::programs::{self, ForeignExecutables};
 use crate::kit::rclone::{self, RcloneContents};
 use crate::kit::record::{AccessKeyRecord, access_key_ids_hash};
 use crate::kit::sealing::{SECRETS_FILE, SealingPlan, should_ask_passphrase};
+use crate::kit::site::SiteKey;
 use crate::kit::test;
 use crate::kit::{
     CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, KitRecord, MANIFEST_FILE, PASSPHRASE_FILE, PROGRAM,
-    RCLONE_PROGRAM, REMOTES_FILE, SCHEMA, SITE_DIR, access, not_covered_warning, page,
+    RCLONE_PROGRAM, REMOTES_FILE, SCHEMA, SITE_DIR, access, not_covered_warning, page, passphrase_files,
 };
 
 /// This program, even if its file was replaced since it started.
@@ -84,6 +85,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let repository = opening::open_choice(context, &choice, Role::Restorer)?;
     repository.keyring().require_role(Role::Restorer, "creating a kit")?;
     ensure_same_repository(&path, previous.as_ref(), &repository.config().fingerprint().to_string())?;
+    passphrase_files::remember(request.key.files(), context)?;
     let mut omissions = Vec::new();
     let site = publish_site_files(&repository, &choice, context, &mut omissions)?;
     let sealing = SealingPlan::choose(request.seal_secrets, previous.as_ref(), &repository, context)?;
@@ -153,6 +155,8 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let secrets =
         sealing.map_or(Ok(None), |plan| plan.seal(&key, previous.as_ref(), &mut omissions, context));
     let (secrets, secrets_record) = secrets.map_err(|failure| key.roll_back(&repository, failure))?.unzip();
+    let (site_key, sealed_site) = seal_site(site.as_ref(), &key, previous.as_ref(), context)
+        .map_err(|failure| key.roll_back(&repository, failure))?;
     let sealed_credentials =
         sealed_credentials(&choice, &key, previous, &repository, &mut missing_logins, context);
     let lacks_login =
@@ -163,7 +167,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         let contents = KitContents {
             manifest: &manifest,
             key: &key,
-            site: site.as_ref(),
+            site: site.as_ref().map(|_| sealed_site),
             credentials,
             ssh_keys,
             rclone: &rclone,
@@ -200,6 +204,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         access,
         image: earlier_image,
         secrets: secrets_record,
+        site_key,
         connections: manifest.ways.iter().filter(|way| !way.servers.is_empty()).cloned().collect(),
         lacks_login,
         closed_store: None,
@@ -358,6 +363,28 @@ fn publish_site_files(
     Ok(Some(files))
 }
 
+/// The names and contents of the files in the kit's directory `site`.
+type SealedSite = Vec<(&'static str, Vec<u8>)>;
+
+/// The encrypted copy of `site`, with its key. There is none if neither the passphrase nor an earlier key is at hand.
+fn seal_site(
+    site: Option<&SiteFiles>,
+    key: &KitKey,
+    previous: Option<&KitArchive>,
+    context: &Context,
+) -> Result<(Option<SiteKey>, SealedSite), Failure> {
+    let Some(site) = site else { return Ok((None, Vec::new())) };
+    let recorded = previous.and_then(|kit| KitRecord::for_manifest(&kit.manifest, context)?.site_key);
+    let Some(site_key) = SiteKey::choose(key, recorded)? else {
+        context.output.note(
+            "The kit takes the configuration from the repository. With --kit-passphrase-file, it gets an encrypted copy too.",
+        );
+        return Ok((None, Vec::new()));
+    };
+    let sealed = site_key.seal(site)?;
+    Ok((Some(site_key), sealed))
+}
+
 /// The buckets' access keys as an AWS credentials file, encrypted with the kit's passphrase. If an earlier
 /// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged, and
 /// reported unless they are known to be current.
@@ -422,7 +449,8 @@ fn receipt_path(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
 struct KitContents<'a> {
     manifest: &'a KitManifest,
     key: &'a KitKey,
-    site: Option<&'a SiteFiles>,
+    /// `None` if the host has no configuration.
+    site: Option<SealedSite>,
     credentials: Option<Vec<u8>>,
     ssh_keys: Option<Vec<u8>>,
     rclone: &'a RcloneContents,
@@ -453,6 +481,11 @@ impl KitContents<'_> {
                 &program[..],
             )?;
         }
+        if self.site.is_some() {
+            let mut header = self.header(0o700, 0);
+            header.set_entry_type(EntryType::Directory);
+            archive.append_data(&mut header, format!("{KIT_DIR}/{SITE_DIR}"), io::empty())?;
+        }
         let mut add = |name: &str, bytes: &[u8]| {
             let mut header = self.header(0o600, bytes.len() as u64);
             archive.append_data(&mut header, format!("{KIT_DIR}/{name}"), bytes)
@@ -476,12 +509,8 @@ impl KitContents<'_> {
         if let Some(passphrase) = self.key.passphrase.as_ref().filter(|_| self.key.is_in_archive) {
             add(PASSPHRASE_FILE, passphrase.expose().as_bytes())?;
         }
-        for (name, text) in self.site.iter().flat_map(|site| &site.texts) {
-            let entry_path = match name.split_once('@') {
-                Some((file, _)) => format!("{SITE_DIR}/{file}"),
-                None => format!("{SITE_DIR}/{RUNBOOKS_DIR}/{name}.toml"),
-            };
-            add(&entry_path, text.as_bytes())?;
+        for (name, contents) in self.site.iter().flatten() {
+            add(&format!("{SITE_DIR}/{name}"), contents)?;
         }
         Ok(())
     }

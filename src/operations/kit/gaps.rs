@@ -12,8 +12,8 @@ use engine::repo::layout::host_for_key;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
-use crate::kit::KitManifest;
 use crate::kit::needs::{NeededSecret, SecretUser};
+use crate::kit::{KitManifest, site};
 use crate::kit_secrets::{KitSecrets, NamedSecret, is_same_source};
 
 /// A host and a job of which the repository has a snapshot.
@@ -101,13 +101,13 @@ pub(crate) fn jobs_without_backup(
     missing_jobs
 }
 
-/// A message for each file in the kit's `site` directory that opening the kit did not restore.
-pub(crate) fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> {
+/// A message for each file in the kit's copy `dir` that opening the kit did not restore.
+pub(crate) fn unrestored_files(dir: &Path, written: &[PathBuf]) -> Vec<String> {
     let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
-    let dirs = [site.to_owned(), site.join(RUNBOOKS_DIR)];
+    let dirs = [dir.to_owned(), dir.join(RUNBOOKS_DIR)];
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());
     let unrestored =
-        files.filter(|file| file.path().is_file() && !names.contains(file.file_name().as_os_str()));
+        files.filter(|file| site::is_clear(&file.path()) && !names.contains(file.file_name().as_os_str()));
     let describe = |file: fs::DirEntry| {
         format!("{} is not restored from the repository; renew the kit", escape::path(file.file_name()))
     };

@@ -258,6 +258,13 @@ pub struct KitKeyArgs {
     pub passphrase: NewPassphraseArgs,
 }
 
+impl KitKeyArgs {
+    /// The files that hold the kit's passphrase.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &std::path::PathBuf> {
+        self.kit_passphrase_file.iter().chain(&self.passphrase.new_passphrase_file)
+    }
+}
+
 fn parse_sharing(text: &str) -> Result<ShareThreshold, String> {
     let invalid =
         || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");

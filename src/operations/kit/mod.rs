@@ -10,11 +10,13 @@ pub mod key;
 pub(crate) mod needs;
 pub mod open;
 mod page;
+pub(crate) mod passphrase_files;
 mod programs;
 pub(crate) mod rclone;
 pub mod reach;
 mod record;
 pub(crate) mod sealing;
+mod site;
 mod stores;
 pub mod test;
 
@@ -133,6 +135,8 @@ pub(crate) struct KitArchive {
     /// Whether it has any file that is sealed with its passphrase.
     has_sealed_files: bool,
     has_site: bool,
+    /// Whether it has the configuration in clear.
+    pub has_clear_site: bool,
 }
 
 impl KitArchive {
@@ -152,12 +156,18 @@ impl KitArchive {
         let (mut manifest, mut passphrase, mut credentials, mut ssh_keys) = (None, None, None, None);
         let (mut rclone_remotes, mut secrets, mut has_sealed_files, mut has_site) =
             (None, None, false, false);
+        let mut has_clear_site = false;
         for entry in tar::Archive::new(file).entries().map_err(|_| not_a_kit())? {
             let mut entry = entry.map_err(|_| not_a_kit())?;
             let name = entry.path().map_err(|_| not_a_kit())?.into_owned();
             let name = name.strip_prefix(KIT_DIR).map_err(|_| not_a_kit())?.to_owned();
+            if name.starts_with(SITE_DIR) {
+                // The kit works without its copy of these files, so they do not bind it to its passphrase.
+                has_site = true;
+                has_clear_site |= site::is_clear(&name);
+                continue;
+            }
             has_sealed_files |= name.extension().is_some_and(|extension| extension == "age");
-            has_site |= name.starts_with(SITE_DIR);
             let buffer = match name.to_str() {
                 Some(MANIFEST_FILE) => &mut manifest,
                 Some(PASSPHRASE_FILE) => &mut passphrase,
@@ -183,6 +193,7 @@ impl KitArchive {
             secrets,
             has_sealed_files,
             has_site,
+            has_clear_site,
         }))
     }
 }

@@ -10,19 +10,22 @@ use context::Context;
 use context::RepositoryChoice;
 use context::exit::CommandOutcome;
 use context::exit::{CommandResult, Failure};
+use context::published::CONFIG_NAME;
 use engine::base::error_kind::ErrorKind;
 use engine::base::secret::SecretText;
 use engine::crypto::identities::IdentitySet;
 use engine::store::location;
 use engine::store::scheme::Scheme;
-use engine::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
+use engine::sys::file::{
+    atomic_write, create_private, create_private_dir, read_bounded, read_text, remove_if_present,
+};
 use engine::text::escape;
 
 use crate::bootstrap;
 use crate::bootstrap::BootstrapReport;
 use crate::kit::{
     CREDENTIALS_FILE, FILE_MAX_BYTES, KIT_DIR, KitManifest, MANIFEST_FILE, PASSPHRASE_FILE, SITE_DIR, access,
-    key, rclone, sealing,
+    key, passphrase_files, rclone, sealing, site,
 };
 
 /// The options of `lifeboat kit open`, whose help explains them.
@@ -52,10 +55,7 @@ pub fn open(
         passphrase_file.exists().then(|| read_bounded(&passphrase_file, FILE_MAX_BYTES)).transpose()?;
     let passphrase = key::kit_passphrase(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
     create_private_dir(&dir)?;
-    // The machine's next backup must not get the passphrase.
-    if dir.join(MANIFEST_FILE).exists() {
-        atomic_write(&dir.join(".lifeboatignore"), b"*\n")?;
-    }
+    keep_out_of_backups(&dir)?;
     atomic_write(&passphrase_file, passphrase.expose().as_bytes())?;
     let has_site = dir.join(SITE_DIR).exists();
     // The data matters more, so a failure here stops nothing.
@@ -94,6 +94,16 @@ pub fn open(
             Ok(if recovered == CommandOutcome::Done { opened } else { recovered })
         })
     });
+    let from_variable = context.environment.path("LIFEBOAT_PASSPHRASE_FILE");
+    let given = [&request.shares_file, &context.global.passphrase_file, &from_variable].into_iter().flatten();
+    // The restored configuration may name another state directory.
+    if let Err(failure) =
+        passphrase_files::remember(given.take(1), &context.with_global_args(context.global.clone()))
+    {
+        context
+            .output
+            .warning(&format!("{}; delete your file with the passphrase before a backup", failure.message()));
+    }
     match unsealed {
         Ok(false) if opened.is_ok() => context.output.warning(
             "this passphrase does not open the secrets of channels and runbooks; if it was changed after the kit was \
@@ -111,13 +121,30 @@ pub fn open(
             Some(before) => atomic_write(&passphrase_file, &before)?,
             None => remove_if_present(&passphrase_file)?,
         },
-        Err(_) if has_site => context.output.note(&format!(
-            "configuration, contacts and runbooks can be read in {}",
-            escape::path(dir.join(SITE_DIR))
-        )),
-        Err(_) => {}
+        Err(_) => match site::unseal(&dir, &passphrase) {
+            Ok(()) if dir.join(SITE_DIR).join(CONFIG_NAME).exists() => context.output.note(&format!(
+                "configuration, contacts and runbooks can be read in {}",
+                escape::path(dir.join(SITE_DIR))
+            )),
+            Ok(()) => {}
+            Err(failure) => {
+                context.output.warning(&format!("the kit's copy of the configuration: {}", failure.message()))
+            }
+        },
     }
     opened
+}
+
+/// Excludes what opening a kit leaves in `dir` from this machine's backups. Without an archive, `dir` may have other files.
+fn keep_out_of_backups(dir: &Path) -> Result<(), Failure> {
+    let path = dir.join(".lifeboatignore");
+    let mut rules = if path.exists() { read_text(&path, FILE_MAX_BYTES)? } else { String::new() };
+    let rule = if dir.join(MANIFEST_FILE).exists() { "*".to_owned() } else { format!("/{PASSPHRASE_FILE}") };
+    if rules.lines().last() != Some(rule.as_str()) {
+        rules.extend((!rules.is_empty() && !rules.ends_with('\n')).then_some('\n'));
+        atomic_write(&path, format!("{rules}{rule}\n").as_bytes())?;
+    }
+    Ok(())
 }
 
 /// Offers to run `recover` to undo the cause of `failure`. If the user declines, fails with a hint on how to do so.

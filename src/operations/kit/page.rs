@@ -1,4 +1,7 @@
 //! The kit's printable page: the first commands to type, then reference information for a disaster.
+//!
+//! Anybody may read the page. So it shows what was written for people, and no command, request or value, any of which
+//! may hold a password.
 
 use std::path::Path;
 
@@ -19,13 +22,14 @@ use crate::notify::contacts::contact_list;
 
 /// A blank to fill in by hand.
 const BLANK: &str = "........................................";
+/// The kinds of runbook steps whose text is printed.
+const STEPS_FOR_PEOPLE: [&str; 4] = ["manual", "approval", "choice", "notify"];
 /// Minimum side length of a QR code, in pixels: about 5 cm on paper.
 const QR_CODE_PIXELS: u32 = 200;
 
 /// The damage that a stolen kit can do, and how to prevent it.
 pub(crate) fn describe_risk(key: &KitKey) -> String {
-    let exposure =
-        "Whoever finds the kit learns where the backups are, and reads the configuration and contacts";
+    let exposure = "Whoever finds the kit learns where the backups are, and reads the contacts and the outlines of runbooks";
     match (key.is_in_archive, key.sharing) {
         (true, _) => {
             "Whoever finds the archive can read every backup: it contains the key, as you chose. Keep it \
@@ -171,8 +175,13 @@ fn add_site(report: &mut ReportDocument, context: &Context) {
     let dir = path.as_deref().and_then(std::path::Path::parent).map(|dir| dir.join("runbooks"));
     let texts = dir.map(|dir| library::load_all(&dir)).unwrap_or_default();
     let runbooks = read::read_all(&texts);
-    for runbook in runbooks.values() {
-        report.append(checklist::checklist(runbook, &plan_for_printing(runbook, &runbooks), &[]));
+    for (name, runbook) in &runbooks {
+        let (mut outline, mut steps) = (runbook.clone(), plan_for_printing(runbook, &runbooks));
+        outline.inputs.iter_mut().for_each(|input| input.value.default = None);
+        for step in steps.iter_mut().filter(|step| !STEPS_FOR_PEOPLE.contains(&step.kind)) {
+            step.does = vec![format!("see `lifeboat runbook show {}`", shell(name))];
+        }
+        report.append(checklist::checklist(&outline, &steps, &[]));
     }
 }
 

@@ -26,6 +26,7 @@ use crate::kit::bootable::BootImageRecord;
 use crate::kit::connection::StoreConnection;
 use crate::kit::rclone::RENEWAL_NOTICE;
 use crate::kit::sealing::SecretsRecord;
+use crate::kit::site::SiteKey;
 use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
 
 /// State files: the record of the last kit, which earlier releases also read, and the list of earlier kits.
@@ -64,6 +65,8 @@ pub(crate) struct KitRecord {
     pub image: Option<BootImageRecord>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<SecretsRecord>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site_key: Option<SiteKey>,
     /// The SSH servers as the kit knows them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connections: Vec<StoreConnection>,

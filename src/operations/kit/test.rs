@@ -44,7 +44,7 @@ use crate::kit::open::{read_manifest, with_first_reachable};
 use crate::kit::record::OPENS_BUT;
 use crate::kit::{
     KIT_DIR, KitArchive, KitManifest, KitRecord, PASSPHRASE_FILE, PROGRAM, RCLONE_PROGRAM, REMOTES_FILE,
-    SITE_DIR, key, not_covered_warning, rclone, stores,
+    SITE_DIR, key, not_covered_warning, rclone, site, stores,
 };
 use crate::kit_secrets::KitSecrets;
 
@@ -171,6 +171,7 @@ fn test_in_sandbox(
     let kit = KitArchive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
     let passphrase = key::kit_passphrase(&dir, kit.sharing, shares_file, context)?;
     atomic_write(&dir.join(PASSPHRASE_FILE), passphrase.expose().as_bytes())?;
+    site::unseal(&dir, &passphrase)?;
     let home = scratch.path.join("home");
     fs::create_dir(&home).map_err(|error| SysError::at("create", &home, error))?;
     let record = KitRecord::for_manifest(&kit, context);
@@ -270,6 +271,7 @@ fn add_gaps(
     // A new machine gets what is published now, which may be newer than the kit. The local files will be published.
     let restored_config = document.restored.iter().find(|file| file.ends_with(CONFIG_NAME));
     let published = restored_config.and_then(|file| parse(config::read(file).ok()?).ok());
+    let kit_settings = kit_settings.or_else(|| published.clone().filter(|_| !path.exists()));
     let is_own_kit = own_host(context)? == kit.host;
     let local = context.settings().ok().filter(|_| is_own_kit);
     let runbook_file =

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use config::database::DatabaseSettings;
 use config::fleet::FleetSettings;
 use config::model::{JobSettings, NamedJob};
 use config::repository::RepositorySettings;
@@ -49,7 +48,7 @@ pub fn tasks(context: &Context) -> Result<Vec<ScheduledTask>, Failure> {
             schedule,
             needs_system(job),
         )?);
-        if job.database.iter().any(DatabaseSettings::archives_binlog) {
+        if job.database.iter().any(|one| one.archives_binlog() || one.archives_in_container()) {
             let words = (
                 format!("archive-{}", escape_name(name)),
                 ["wal", "archive", name].map(str::to_owned).to_vec(),

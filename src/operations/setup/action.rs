@@ -65,6 +65,8 @@ pub(crate) enum SetupAction {
     WriteFiles(Vec<(PathBuf, String)>),
     /// Makes the PostgreSQL servers of this job archive their WAL.
     EnableArchiving(String),
+    /// Puts their archivers into the private directories.
+    RepairArchivers(String),
     /// Backs up a job that is new or has changed.
     Backup(String),
     /// Runs this command, with the kit's passphrase as input.

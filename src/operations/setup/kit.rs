@@ -66,8 +66,11 @@ pub(crate) fn missing_step(
                 context.output.note("the kit keeps its passphrase; `lifeboat kit create` can set another");
             }
             let lacks_secrets = request.seal_secrets && archive.secrets.is_none() && has_local_needs(context);
-            let is_stale =
-                will_change || has_new_store || lacks_secrets || record.outdated_reason(context).is_some();
+            let is_stale = will_change
+                || has_new_store
+                || lacks_secrets
+                || archive.has_clear_site
+                || record.outdated_reason(context).is_some();
             return Ok(is_stale.then(|| SetupStep {
                 description: "renew the kit".into(),
                 action: SetupAction::CreateKit(arguments),

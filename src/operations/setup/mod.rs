@@ -7,8 +7,6 @@
 mod action;
 mod addition;
 mod answers;
-pub mod archiver;
-mod archiver_rclone;
 mod bucket;
 mod change;
 mod document;
@@ -25,7 +23,6 @@ mod relocation;
 mod replacement;
 mod restic;
 mod rules;
-pub mod standby;
 mod steps;
 pub mod take_over;
 mod test_restore;
@@ -127,6 +124,9 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
     if path.exists() && request.shows_menu && is_finished(&reload_context())? {
         request = menu::ask(&request, &path, &reload_context())?;
     }
+    if request.from_restic.is_none() {
+        request.excludes = request.excludes.anchored(&rules::known_sources(&request, &reload_context()));
+    }
     let request = &request;
     let old_rpo = reload_context().settings().ok().and_then(|settings| settings.objectives.rpo);
     let restic = ResticMigration::open(request, &reload_context())?;
@@ -205,6 +205,7 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
     } else if confirm(request, answers.as_ref(), &steps, &reload_context())? {
         let passphrase =
             kit_passphrase(request, &steps)?.or(kit::present_passphrase(request, &steps, &reload_context())?);
+        crate::kit::passphrase_files::remember(request.key.files(), &reload_context())?;
         kit::offer_sealing(request, &mut steps, &reload_context())?;
         let partial = run_steps(&steps, passphrase.as_ref(), &reload_context)?;
         is_complete &= partial.is_empty();

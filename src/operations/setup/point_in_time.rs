@@ -8,11 +8,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use config::database::DatabaseSettings;
+use config::model::JobSettings;
 use context::Context;
 use context::exit::Failure;
+use context::opening;
+use database::client::DumpSource;
 use database::mysql::binlog::server::BinlogSource;
 use database::running::servers;
 use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
 use engine::store::directory_of;
 use engine::sys::child::ExitReason;
 use engine::sys::command::{ChildInput, Invocation};
@@ -22,10 +26,10 @@ use engine::sys::open_files::systemd_service;
 use machine::container;
 
 use crate::backup::databases;
-use crate::setup::archiver::sharing_command;
 use crate::setup::invoke::{invocation, run_self};
 use crate::setup::test_restore::ensure_success;
 use crate::status::inventory::dumped_server;
+use crate::wal_archiver::{self, sharing_command};
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -77,6 +81,26 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
             output = wal_setup(&[])?;
         }
         ensure_success(output, "wal setup")?;
+    }
+    Ok(())
+}
+
+/// The servers of `job` that archive by themselves, and can be asked.
+fn archiving_servers(job: &JobSettings, context: &Context) -> Vec<DumpSource> {
+    let archiving = job.database.iter().filter(|one| one.point_in_time.is_some() && !one.archives_binlog());
+    archiving.filter_map(|one| databases::source(one, context).ok()).collect()
+}
+
+/// Whether [`repair_archivers`] has anything to do.
+pub(crate) fn has_misplaced_archiver(job: &JobSettings, context: &Context) -> bool {
+    archiving_servers(job, context).iter().any(|source| wal_archiver::find_misplaced(source).is_some())
+}
+
+/// Puts the archivers of the servers of `job` into their private directories.
+pub fn repair_archivers(job: &JobSettings, context: &Context) -> Result<(), Failure> {
+    for misplaced in archiving_servers(job, context).iter().filter_map(wal_archiver::find_misplaced) {
+        let repository = opening::repository(context, Some(job), Role::Writer)?;
+        wal_archiver::repair(misplaced, &repository, job, context)?;
     }
     Ok(())
 }

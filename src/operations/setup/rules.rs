@@ -1,6 +1,7 @@
 //! Turns the options for excludes and retention into TOML lines of the job.
 
 use std::ffi::OsStr;
+use std::path::PathBuf;
 
 use config::excludes::ExcludeArgs;
 use config::model::JobSettings;
@@ -13,12 +14,22 @@ use engine::maintain::retention::interval::KeepRule;
 use engine::sys::file::absolute;
 use serde_json::{Value, json};
 
+use crate::setup::SetupOptions;
+
 const ITEMS_PER_LINE: usize = 6;
 const DEFAULT_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
 /// Quotes a string for TOML, which accepts JSON's escapes, and needs one more character escaped.
 pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
+}
+
+/// The sources that `request` and the configuration name; none for a whole machine.
+pub(crate) fn known_sources(request: &SetupOptions, context: &Context) -> Vec<PathBuf> {
+    let home = context.environment.home();
+    let jobs = context.settings().into_iter().flat_map(|settings| settings.job.values());
+    let typed = request.sources.iter().map(|source| home.resolve_argument(source));
+    typed.chain(jobs.flat_map(|job| job.sources.clone())).filter(|_| !request.whole_machine).collect()
 }
 
 /// `excludes`, with absolute paths, once its patterns and files are known to be usable.

@@ -164,6 +164,12 @@ pub(crate) fn missing_steps(
     {
         jobs_to_back_up.extend((!jobs_to_back_up.iter().any(|known| known == job)).then(|| job.to_owned()));
     }
+    for (name, job) in settings.job.iter().filter(|(name, _)| !jobs_to_back_up.contains(name)) {
+        if point_in_time::has_misplaced_archiver(job, context) {
+            let description = format!("put the keys of the WAL archiver of {name} beside the data directory");
+            add(description, SetupAction::RepairArchivers(name.clone()));
+        }
+    }
     // Restart a server only if the user asked for point-in-time recovery, or after a recovery.
     let may_restart = request.point_in_time.is_some() || state.join(RECOVERED_MARKER).exists();
     for job in jobs_to_back_up {
@@ -422,6 +428,10 @@ impl SetupStep {
                 }
             }
             SetupAction::EnableArchiving(job) => point_in_time::enable_archiving(job, context)?,
+            SetupAction::RepairArchivers(name) => {
+                let job = context.settings()?.job.get(name);
+                job.map_or(Ok(()), |job| point_in_time::repair_archivers(job, context))?;
+            }
             SetupAction::Backup(job) => {
                 replacement::ensure_restored(job, context)?;
                 let is_complete =

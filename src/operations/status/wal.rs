@@ -5,7 +5,9 @@ use std::fs;
 
 use context::Context;
 use context::exit::Failure;
-use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, is_turned_off, missing_store, store_address};
+use database::cluster::archiver::{
+    ADDRESSES_FILE, ArchiverLocation, is_turned_off, missing_store, store_address,
+};
 use database::manifest::layout::ClusterLayout;
 use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
@@ -103,11 +105,16 @@ fn archiver_error(context: &Context, record: &WalStatusRecord) -> Option<String>
             "the data directory contains a different cluster from the last backup; run a new backup".into(),
         );
     }
+    let location = ArchiverLocation::of_directory(data_dir);
+    if location == ArchiverLocation::Exposed {
+        return location.fault();
+    }
     if is_turned_off(data_dir) {
         return Some("the server does not archive its WAL with Lifeboat".into());
     }
     job.database.iter().find(|one| one.name == record.health.name && one.container.is_none())?;
-    let text = fs::read_to_string(data_dir.join(DIRECTORY).join(ADDRESSES_FILE)).ok()?;
+    let Some(dir) = location.directory() else { return location.fault() };
+    let text = fs::read_to_string(dir.join(ADDRESSES_FILE)).ok()?;
     let choice = context.repository(Some(job)).ok()?;
     missing_store(&text, choice.urls().filter_map(|url| store_address(url, &ClusterLayout::default())))
 }

@@ -85,7 +85,7 @@ impl ScheduledTask {
         self.arguments.get(1).filter(|_| self.arguments[0] == "backup")
     }
 
-    /// True if it archives a binary log. It then runs so often that it is neither delayed nor retried, and `watch` reports
+    /// True if it keeps a database's log archived. It then runs so often that it is neither delayed nor retried, and `watch` reports
     /// its failures once they last.
     pub fn is_archiver(&self) -> bool {
         self.arguments[0] == "wal"

@@ -118,9 +118,9 @@ fn a_backup_detects_a_failing_archiver_and_a_failed_setup_changes_nothing() {
     assert!(named(5, &["status"]).stdout.contains("does not store WAL in"));
 
     // The server's account may not write the new replica yet.
-    let before = fs::read(pg.data().join("lifeboat/lifeboat.toml")).unwrap();
+    let before = fs::read(pg.dir.join("data.lifeboat/lifeboat.toml")).unwrap();
     let refused = named(1, &["wal", "setup", "--apply"]);
-    assert_eq!(fs::read(pg.data().join("lifeboat/lifeboat.toml")).unwrap(), before);
+    assert_eq!(fs::read(pg.dir.join("data.lifeboat/lifeboat.toml")).unwrap(), before);
     let advice = refused.stderr.split_once("write to the repository: ").expect(&refused.stderr).1;
     assert!(Command::new("sh").args(["-c", advice]).status().unwrap().success(), "{advice}");
     named(0, &["wal", "setup", "--apply"]);

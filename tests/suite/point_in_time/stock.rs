@@ -21,7 +21,8 @@ fn a_stock_cluster_gets_copies_a_standby_a_gap_and_a_new_machine() {
         "a_quiet_moment_before_a_later_backup_is_reached",
         "a_quiet_moment_before_the_end_of_its_segment_is_reached",
         "a_backup_from_another_host_counts",
-        "a_standby_catches_up_without_its_primary",
+        "a_standby_follows_its_primary_without_a_key",
+        "setup_moves_an_archiver_out_of_the_data_directory",
         "the_limit_leaves_a_gap_that_status_reports",
         "a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone",
     ];

@@ -76,14 +76,24 @@ a_backup_from_another_host_counts() {
   done
 }
 
-a_standby_catches_up_without_its_primary() {
-  ends 0 database restore postgres --standby --to $copy --set primary_conninfo=host=/nowhere
+a_standby_follows_its_primary_without_a_key() {
+  sql "SELECT pg_create_physical_replication_slot('copy', true)"
+  ends 0 database restore postgres --standby --to $copy --set primary_slot_name=copy
   add && flush
   start
   port=5433 await is 'SELECT count(*) FROM ledger' 3
-  port=5433 sql 'ALTER SYSTEM SET archive_command = false; SELECT pg_reload_conf(); SELECT pg_promote()'
-  [ ! -e $copy/pgsql_tmp.lifeboat-standby ]
+  if grep -rl signing_seed $copy; then false; fi
   discard
+  await is 'SELECT bool_or(active) FROM pg_replication_slots' f
+  sql "SELECT pg_drop_replication_slot('copy')"
+}
+
+setup_moves_an_archiver_out_of_the_data_directory() {
+  rm -r "$data/lifeboat"
+  mv "$data.lifeboat" "$data/lifeboat"
+  ends 0 setup --yes --no-kit
+  if grep -rl signing_seed "$data"; then false; fi
+  ends 0 wal setup
 }
 
 the_limit_leaves_a_gap_that_status_reports() {

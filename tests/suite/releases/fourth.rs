@@ -53,6 +53,7 @@ const MACHINE: &str = r#"
     ends 0 lifeboat-kit/lifeboat kit open --passphrase-file /srv/keys/kit.txt
     test -s new/runbooks/greet.toml
     ends 0 $LB database restore main --host db1 --at latest --to /srv/then
+    test -f /srv/then/lifeboat/push; test ! -e /srv/then/lifeboat/key
     echo 'SELECT sum(id) FROM ledger' | runuser -u postgres -- /usr/lib/postgresql/15/bin/postgres --single -D /srv/then | grep 'sum = "6"'
     start runtime
     ends 0 $LB rescue shop1 --target / --confirm $(uname -n)

@@ -25,7 +25,6 @@ use engine::repo::wal::target::format_exact;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::absolute;
 use engine::text::escape;
-use operations::setup::standby;
 use recovery::plan::point_in_time::{self, RecoveryGoal};
 use recovery::plan::safeguards::Safeguards;
 use serde::Serialize;
@@ -243,35 +242,6 @@ impl PointInTimeArgs {
         };
         Ok(LoadTarget { path, cluster, ..target })
     }
-}
-
-/// Sets `restore_command` for a standby that follows the WAL archive, unless the user has set it.
-pub(crate) fn connect_standby(
-    target: &LoadTarget,
-    dump: &Attachment,
-    browse_context: &BrowseContext<'_>,
-    context: &Context,
-) {
-    let request = &target.cluster;
-    let has_restore_command =
-        request.settings.keys().any(|name| name.eq_ignore_ascii_case("restore_command"));
-    let Some(data_dir) =
-        target.path.as_ref().filter(|_| request.is_standby && request.stop.is_some() && !has_restore_command)
-    else {
-        return;
-    };
-    let installed = if dump.details.contains_key("container") {
-        Err(Failure::usage("it runs in a container"))
-    } else {
-        standby::install(Path::new(data_dir), browse_context.repository.repository(), context)
-    };
-    let warning_for = |failure: Failure| {
-        format!(
-            "the standby has no restore_command, so its primary must keep all WAL that the standby needs: {}",
-            failure.message()
-        )
-    };
-    context.output.warning(&escape::lines(&installed.unwrap_or_else(warning_for)));
 }
 
 /// Prints the remaining steps after the base backup `dump` was restored.

@@ -281,7 +281,6 @@ pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResul
             session.finish();
         }
         let failures = failures?;
-        point_in_time::connect_standby(&target, attachment, &browse_context, context);
         failures.iter().for_each(|failure| context.output.warn(failure.message_with_hint().trim_end()));
         let accepted: Vec<&String> = rows.iter().filter_map(|row| row.accepted.as_ref()).collect();
         for errors in &accepted {

@@ -9,7 +9,7 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::text::{escape, format};
 use operations::backup::binlog::{ArchivedDatabase, archived_databases};
-use operations::setup::point_in_time::back_up;
+use operations::setup::point_in_time::{back_up, repair_archivers};
 use serde::Serialize;
 
 /// How long after a backup that a gap has caused another gap causes the next.
@@ -22,6 +22,9 @@ const BACKUP_INTERVAL: Duration = Duration::from_secs(3600);
 ///
 /// If the log has a gap after the last dump, it runs the job's backup, from which recoveries are possible again, and the
 /// exit status is 4.
+///
+/// PostgreSQL archives by itself. For a job that has it in a container, this installs the archiver again if the
+/// container was recreated.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat wal archive": "Store everything that the servers have committed so far.",
@@ -43,6 +46,28 @@ struct BinlogArchiveRow<'a> {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
+    let (mut remaining, mut repaired, mut has_binlog) = (args.clone(), Vec::new(), false);
+    for (name, job) in &context.settings()?.job {
+        let is_named = args.names.is_empty() || args.names.contains(name);
+        let archives_binlog = job.database.iter().any(|one| one.archives_binlog());
+        has_binlog |= is_named && archives_binlog;
+        if is_named && job.database.iter().any(|one| one.archives_in_container()) {
+            repaired.push(repair_archivers(job, context));
+            remaining.names.retain(|other| other != name || archives_binlog);
+        }
+    }
+    let outcome = if repaired.is_empty() || has_binlog || !remaining.names.is_empty() {
+        archive_binlogs(&remaining, context)?
+    } else if context.output.json && repaired.iter().all(Result::is_ok) {
+        let databases: [BinlogArchiveRow<'_>; 0] = [];
+        context.output.document(&object! { schema: "lifeboat.wal-archive/1", databases: &databases })?
+    } else {
+        CommandOutcome::Done
+    };
+    repaired.into_iter().collect::<Result<(), _>>().map(|()| outcome)
+}
+
+fn archive_binlogs(args: &Args, context: &Context) -> CommandResult {
     let mut databases = archived_databases(context)?;
     databases.retain(|one| {
         args.names.is_empty()

@@ -16,9 +16,7 @@ use engine::repo::wal::authors::WalReader;
 use engine::repo::wal::fetch::{WalSpool, fetch};
 use engine::repo::wal::local::system_id_of;
 use engine::repo::wal::name::WalFile;
-use engine::repo::wal::push::ConfigOrigin;
 use engine::sys::file::absolute;
-use operations::setup::archiver;
 
 /// The exit status that makes the server abort recovery.
 pub(crate) const FATAL_EXIT_STATUS: u8 = 200;
@@ -48,10 +46,6 @@ pub struct Args {
     #[arg(long, value_name = "ID")]
     pub system: Option<u64>,
 
-    /// Use the key that `database restore --standby` has written to this file
-    #[arg(long, value_name = "FILE")]
-    pub key: Option<PathBuf>,
-
     #[command(flatten)]
     pub trust: TrustedArg,
 }
@@ -78,12 +72,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         return Ok(CommandOutcome::Done);
     }
     args.trust.apply(context);
-    let repository = match &args.key {
-        Some(file) => {
-            archiver::open_with_raw_key(file, ConfigOrigin::Store, &context.repository(None)?, context)?
-        }
-        None => opening::repository(context, None, Role::Restorer)?,
-    };
+    let repository = opening::repository(context, None, Role::Restorer)?;
     let reader = WalReader::open(&repository, None, context.trusts_removed_keys.get())?;
     let was_found = fetch(&reader, system, &args.name, &args.path, spool.as_ref())?;
     Ok(if was_found { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })

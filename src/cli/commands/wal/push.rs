@@ -16,7 +16,7 @@ use engine::repo::wal::upload::PushStats;
 use engine::store::error::StoreError;
 use engine::store::key::ObjectKey;
 use engine::text::escape;
-use operations::setup::archiver;
+use operations::wal_archiver;
 
 /// Store a WAL file: PostgreSQL's archive_command
 ///
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();
             let config_origin = if may_defer { ConfigOrigin::KeySlot } else { ConfigOrigin::Store };
             let repository = match &args.key {
-                Some(file) => archiver::open_with_raw_key(file, config_origin, &choice, context)?,
+                Some(file) => wal_archiver::open_with_raw_key(file, config_origin, &choice, context)?,
                 None => opening::repository(context, None, Role::Writer)?,
             };
             let pushed = match path {

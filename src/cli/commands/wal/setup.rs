@@ -18,12 +18,11 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::open::Repository;
 use engine::repo::wal::archive::{end_of, is_stored};
-use engine::repo::wal::local::system_id_of;
 use engine::repo::wal::name::Lsn;
 use engine::text::escape;
 use operations::backup::binlog::ArchivedDatabase;
 use operations::backup::databases;
-use operations::setup::archiver::{self, failed};
+use operations::wal_archiver::{self, failed, find_misplaced, open_installer};
 use serde::Serialize;
 
 const RELOAD_SQL: &str = "SELECT pg_reload_conf();";
@@ -35,9 +34,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Applies to each database that has `point_in_time` in a job. Without --apply, it prints the settings that the
 /// server lacks. For MySQL and MariaDB, --apply writes an option file that turns the binary log on.
 ///
-/// For PostgreSQL, --apply creates the directory `lifeboat` in the server's data directory (a script, the
-/// repository's address, and a writer's key), and changes the settings. Run it again after the repository's
-/// address, replicas or access key have changed.
+/// For PostgreSQL, --apply creates a private directory beside the data directory, DATA.lifeboat (a script, the
+/// repository's address and access key, and a writer's key), and changes the settings. Run it again after the
+/// repository's address, replicas or access key have changed.
 ///
 /// Once archiving is enabled, it forces a segment switch and waits until the repository has the segment. Only then
 /// is the exit status 0. It is 13 if the server still needs --apply or a restart; you must restart it yourself.
@@ -135,9 +134,14 @@ fn set_up<'a>(
     if !archiving.is_standby {
         expect_own_timeline(&source, &archiving, &repository)?;
     }
-    let installer = args.apply.then(|| open_data_directory(&source, &archiving)).transpose()?;
+    if let Some(fault) = (!args.apply).then(|| find_misplaced(&source)?.location.fault()).flatten() {
+        return Err(
+            Failure::new(ErrorKind::Waiting, fault).hint(context.command_line.with(&["--apply"]).to_string())
+        );
+    }
+    let installer = args.apply.then(|| open_installer(&source, &archiving)).transpose()?;
     if let Some(installer) = &installer {
-        archiver::install(installer, &source, &repository, job, context)?;
+        wal_archiver::install(installer, &source, &repository, job, context)?;
         source.run_sql(&(statements.concat() + RELOAD_SQL)).map_err(failed)?;
     }
     let (state, segment) = match () {
@@ -185,24 +189,6 @@ fn revert(
         Ok(_) => failure.hint("see the server's log for the reason; the server archives as it did before"),
         Err(error) => failure.hint(format!("the previous archive settings could not be restored: {error}")),
     }
-}
-
-/// The server's data directory, which must be on this machine.
-fn open_data_directory<'a>(
-    source: &'a DumpSource,
-    archiving: &ArchiveSettings,
-) -> Result<ArchiverInstaller<'a>, Failure> {
-    let Some(directory) = archiving.directory.clone() else {
-        return Err(Failure::usage("this user may not change the server's settings")
-            .hint("set `user` or `run_as` of the database to a superuser, at least for this command"));
-    };
-    let is_local = system_id_of(&directory).is_ok_and(|system| system.to_string() == archiving.system);
-    if !is_local && source.spec.server.container.is_none() {
-        let directory = escape::path(&directory);
-        return Err(Failure::usage(format!("the server's files in {directory} cannot be read here"))
-            .hint("run this on the server's machine, as root or as the server's account"));
-    }
-    ArchiverInstaller::open(source, directory).map_err(failed)
 }
 
 /// Forces a segment switch, and returns its name once the repository has it.

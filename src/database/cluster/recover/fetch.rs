@@ -107,6 +107,7 @@ pub(crate) fn stage_files(
     let saved = context.dump.files.iter().filter(|file| file.role == CONFIG_ROLE);
     let saved = saved.map(|file| Ok((PathBuf::from(&file.subject), read(context, &file.path)?)));
     let configuration = saved.collect::<Result<_, LoadError>>()?;
+    let keeps_archiver = keeps_archiver(target);
     let (auto_conf, unarchived_wal) = match tar_path(context) {
         Some(tar) => (unpack(target, server, context, tar)?, None),
         None => restore_all(target, context)?,
@@ -124,17 +125,35 @@ pub(crate) fn stage_files(
         create_relative_link(target, &target.data.staging.join(WAL_DIR), &wal_dir.staging)?;
     }
     target.tablespaces.iter().try_for_each(|(oid, home)| link_tablespace(target, *oid, home))?;
-    if target.recovery.purpose == ClusterRole::Successor && !target.is_delta() {
-        // The files of the cluster that is replaced are newer: a key or a store may have changed since.
-        let [old, new] = [&target.data.dir, &target.data.staging].map(|dir| dir.join(archiver::DIRECTORY));
-        target.owner.run_as_unprivileged(|| copy_archiver_files(&old, &new)).map_err(cannot("copy", &old))?;
+    let [old, new] = [&target.data.dir, &target.data.staging].map(|dir| dir.join(archiver::DIRECTORY));
+    let copy = || target.owner.run_as_unprivileged(|| copy_archiver_files(&old, &new));
+    if !(keeps_archiver && (target.is_delta() || copy().map_err(cannot("copy", &old))?)) {
+        let private_dir = archiver::private_directory(&target.layout.data);
+        target.owner.run_as(|| drop_archiver_secrets(&new, &private_dir)).map_err(cannot("clear", &new))?;
     }
     Ok(StagedBackup { control, auto_conf, configuration, unarchived_wal })
 }
 
-fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<()> {
-    if !old.join(archiver::KEY_FILE).is_file() {
+/// Whether the new cluster takes over the archiver of the one that it replaces, which is newer than the backup's.
+fn keeps_archiver(target: &TargetCluster<'_>) -> bool {
+    target.recovery.purpose == ClusterRole::Successor && archiver::has_archiver(&target.data.dir)
+}
+
+/// A base backup from before 0.5.0 has the archiver's secrets in `dir`. They give way to a link to `private_dir`.
+fn drop_archiver_secrets(dir: &Path, private_dir: &Path) -> io::Result<()> {
+    if !exists(&dir.join(archiver::KEY_FILE)) {
         return Ok(());
+    }
+    remove(dir)?;
+    create_private_dirs(dir)?;
+    fs::write(dir.join(archiver::LOCATION_FILE), format!("{}\n", private_dir.display()))?;
+    fs::write(dir.join(archiver::SCRIPT_FILE), archiver::FORWARD_SCRIPT)
+}
+
+/// Returns false if the account cannot reach `old`, as in a container's volume.
+fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<bool> {
+    if !old.is_dir() {
+        return Ok(false);
     }
     remove(new)?;
     fs::create_dir(new)?;
@@ -142,7 +161,8 @@ fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<()> {
     entry_names(old)
         .iter()
         .filter(|name| old.join(name).is_file())
-        .try_for_each(|name| fs::copy(old.join(name), new.join(name)).map(drop))
+        .try_for_each(|name| fs::copy(old.join(name), new.join(name)).map(drop))?;
+    Ok(true)
 }
 
 /// Creates a relative symlink to `to`, which also works if the owner cannot traverse the absolute path.
@@ -234,11 +254,8 @@ fn restore_all(
     excluded.extend(replaced::server_logs(target).iter().filter(|_| target.is_delta()).map(literal_pattern));
     // Keep these links, so that an interrupted delta restore can still find its tablespaces.
     excluded.extend(target.tablespaces.keys().map(|oid| format!("/pg_tblspc/{oid}")));
-    let has_archiver = target.data.staging.join(archiver::DIRECTORY).join(archiver::KEY_FILE).is_file();
-    excluded.extend(
-        (has_archiver && target.recovery.purpose == ClusterRole::Successor)
-            .then(|| format!("/{}", archiver::DIRECTORY)),
-    );
+    excluded
+        .extend((target.is_delta() && keeps_archiver(target)).then(|| format!("/{}", archiver::DIRECTORY)));
     restore(target, context, DATA_DIR, &target.data.staging, excluded)?;
     if let Some((wal_dir, _)) = &target.wal {
         restore(target, context, &format!("{DATA_DIR}/{WAL_DIR}"), &wal_dir.staging, scratch.into())?;

@@ -336,6 +336,14 @@ impl AppliedConfig {
                     "the WAL contains the later timeline {later_timeline}, so recovery_target_timeline is set to {target_timeline}"
                 ));
             }
+            if !["primary_slot_name", "restore_command"]
+                .iter()
+                .any(|name| target.recovery.settings.contains_key(*name))
+            {
+                let text = "the standby gets all further WAL from its primary; a replication slot (--set primary_slot_name=…) \
+                            makes the primary keep it";
+                self.remarks.push(text.into());
+            }
             let primary = primary_conninfo(target, context);
             if !target.recovery.settings.contains_key("primary_conninfo") {
                 self.remarks.push(format!(

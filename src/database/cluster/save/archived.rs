@@ -4,7 +4,6 @@
 //! the backup waits until the repository has its last segment, and compares the archiver's key and addresses with
 //! the job's.
 
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,9 +13,11 @@ use engine::repo::wal::name::{Lsn, segment_name};
 use zeroize::Zeroizing;
 
 use crate::client::io_context;
-use crate::cluster::archiver::{self, ADDRESSES_FILE, ArchiveSettings, DIRECTORY, KEY_FILE};
+use crate::cluster::archiver::{
+    self, ADDRESSES_FILE, ArchiveSettings, ArchiverLocation, KEY_FILE, SCRIPT_FILE,
+};
 use crate::cluster::configuration::ConfigReader as _;
-use crate::cluster::save::{BaseBackupWriter, WalExtent};
+use crate::cluster::save::{ArchiverSigner, BaseBackupWriter, WalExtent};
 use crate::postgres::session::literal;
 
 const WAL_LABEL: &str = "the archived WAL";
@@ -36,10 +37,7 @@ impl BaseBackupWriter<'_> {
     ) -> Result<(), ContributeError> {
         let archiving: ArchiveSettings = self.session.query_json(archiver::SETTINGS_QUERY)?;
         let mut problems = Vec::new();
-        let is_ours = archiving
-            .command
-            .as_deref()
-            .is_some_and(|command| command.contains(&format!("{DIRECTORY}/push")));
+        let is_ours = archiving.runs_own_script();
         if !archiving.is_enabled() {
             problems.push("the server does not archive its WAL with Lifeboat".to_owned());
         } else if is_ours {
@@ -98,18 +96,30 @@ impl BaseBackupWriter<'_> {
         is_local: bool,
     ) -> Result<Vec<String>, ContributeError> {
         if !self.facts.is_superuser {
-            return self
-                .key
-                .take()
-                .map_or(Ok(None), |key| self.check_archiver_key(&key, attachment, false))
-                .map(Vec::from_iter);
+            return match self.archiver_signer.take() {
+                Some(ArchiverSigner::Key(key)) => {
+                    self.warn_of(&ArchiverLocation::Exposed);
+                    self.check_archiver_key(&key, attachment, false).map(Vec::from_iter)
+                }
+                Some(ArchiverSigner::Host(host)) => {
+                    attachment.details.insert(ARCHIVER_HOST_KEY.into(), host);
+                    Ok(Vec::new())
+                }
+                None => Ok(Vec::new()),
+            };
         }
-        let mut read = |name: &str| self.session.read(&Path::new(DIRECTORY).join(name)).map(Zeroizing::new);
-        let (Some(key), Some(addresses)) = (read(KEY_FILE), read(ADDRESSES_FILE)) else {
-            return Ok(vec!["the archiver's files are missing from the data directory".to_owned()]);
+        let location = ArchiverLocation::find(|path| self.session.read(path));
+        let mut read = |name: &str| self.session.read(&location.directory()?.join(name)).map(Zeroizing::new);
+        let (Some(key), Some(addresses), Some(script)) =
+            (read(KEY_FILE), read(ADDRESSES_FILE), read(SCRIPT_FILE))
+        else {
+            return Ok(vec![
+                location.fault().unwrap_or_else(|| "the archiver's files are missing".to_owned()),
+            ]);
         };
+        self.warn_of(&location);
         // The server treats a missing program as a crash, and does not count it as a failure.
-        let script = read("push").map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default();
+        let script = String::from_utf8_lossy(&script);
         let call = script.lines().find_map(|line| line.strip_prefix("exec ")?.split_once(" wal push"));
         if let Some((program, _)) = call.filter(|(program, _)| program.starts_with('/'))
             && self.session.try_query(&format!("SELECT pg_stat_file({})", literal(program)))?.is_none()
@@ -123,6 +133,15 @@ impl BaseBackupWriter<'_> {
             stores.map(|url| archiver::store_address(url, &self.layout).unwrap_or_else(|| url.clone()));
         let missing = archiver::missing_store(&String::from_utf8_lossy(&addresses), stores);
         Ok(self.check_archiver_key(&key, attachment, is_local)?.into_iter().chain(missing).collect())
+    }
+
+    /// The backup is whole nevertheless; `status` on the server's machine keeps the problem open.
+    fn warn_of(&mut self, location: &ArchiverLocation) {
+        if let Some(fault) = location.fault() {
+            let name = &self.source.spec.name;
+            self.sink
+                .warn(&format!("database {name}: {fault}; run `lifeboat wal setup --apply` on its machine"));
+        }
     }
 
     /// A server on another machine archives with that machine's key, which is recorded.

@@ -11,8 +11,8 @@ use zeroize::Zeroizing;
 
 use crate::client::{attached_file, io_context};
 use crate::cluster::TAR_ROLE;
-use crate::cluster::archiver::{DIRECTORY, KEY_FILE};
-use crate::cluster::save::{BaseBackupWriter, WalExtent, manual_restore_manifest};
+use crate::cluster::archiver::{DIRECTORY, HOST_FILE, KEY_FILE};
+use crate::cluster::save::{ArchiverSigner, BaseBackupWriter, WalExtent, manual_restore_manifest};
 use crate::generator::GeneratorReader;
 use crate::manifest::DumpManifest;
 use crate::postgres::{connection_args, with_secrets};
@@ -72,7 +72,7 @@ impl BaseBackupWriter<'_> {
         if facts.is_superuser || source.spec.recovery_window.is_none() {
             put(&mut output).map_err(io_context(FILE))?;
         } else {
-            self.key = stream_and_extract_key(&mut output, put).map_err(io_context(FILE))?;
+            self.archiver_signer = stream_and_find_signer(&mut output, put).map_err(io_context(FILE))?;
         }
         let extent = parse_extent(&output.stderr_tail());
         if extent.is_none() {
@@ -84,21 +84,28 @@ impl BaseBackupWriter<'_> {
     }
 }
 
-/// Streams `tar` to `put`, and returns the archiver's key if the tar contains it.
-fn stream_and_extract_key(
+/// Streams `tar` to `put`, and returns who signs the server's WAL, if the tar says that.
+fn stream_and_find_signer(
     tar: &mut dyn Read,
     put: impl FnOnce(&mut dyn Read) -> io::Result<()>,
-) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
+) -> io::Result<Option<ArchiverSigner>> {
     let (pipe_reader, mut pipe) = io::pipe()?;
     let search = thread::spawn(move || {
-        let (mut archive, key_path) = (tar::Archive::new(pipe_reader), Path::new(DIRECTORY).join(KEY_FILE));
+        let mut archive = tar::Archive::new(pipe_reader);
+        let paths = [HOST_FILE, KEY_FILE].map(|name| Path::new(DIRECTORY).join(name));
         let entry = archive
             .entries()
             .ok()?
             .map_while(Result::ok)
-            .find(|entry| entry.path().is_ok_and(|path| path == key_path))?;
-        let mut key = Zeroizing::new(Vec::with_capacity(BUFFER_BYTES));
-        entry.take(BUFFER_BYTES as u64).read_to_end(&mut key).ok().map(|_| key)
+            .find(|entry| entry.path().is_ok_and(|path| paths.iter().any(|one| *one == path)))?;
+        let is_key = entry.path().ok()?.ends_with(KEY_FILE);
+        let mut contents = Zeroizing::new(Vec::with_capacity(BUFFER_BYTES));
+        entry.take(BUFFER_BYTES as u64).read_to_end(&mut contents).ok()?;
+        Some(if is_key {
+            ArchiverSigner::Key(contents)
+        } else {
+            ArchiverSigner::Host(String::from_utf8_lossy(&contents).trim().to_owned())
+        })
     });
     put(&mut GeneratorReader::new(move |out: &mut Vec<u8>| {
         tar.take(BUFFER_BYTES as u64).read_to_end(out)?;

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use config::excludes::anchor_typed;
 use config::model::JobSettings;
 use config::retention::RetentionSettings;
 use config::values::parse_duration;
@@ -123,7 +124,10 @@ impl ChangePlanner<'_> {
     fn edit_excludes(&mut self) -> Result<(), Failure> {
         for pattern in &self.request.remove_exclude {
             let (name, job) = self.job()?;
-            let is_same = |one: &str| one.trim_end_matches('/') == pattern.trim_end_matches('/');
+            let spellings = [pattern.clone(), anchor_typed(pattern, &job.sources)];
+            let is_same = |one: &str| {
+                spellings.iter().any(|other| one.trim_end_matches('/') == other.trim_end_matches('/'))
+            };
             let Some(key) = ["exclude", "iexclude", "exclude_files"]
                 .into_iter()
                 .find(|key| self.document.strings(&["job", name, key]).iter().any(|one| is_same(one)))

@@ -9,7 +9,7 @@ use engine::base::role::Role;
 use engine::repo::wal::binlog::push::BinlogServer as _;
 use operations::backup::binlog::ArchivedDatabase;
 use operations::backup::databases;
-use operations::setup::archiver::failed;
+use operations::wal_archiver::failed;
 
 use crate::cli::commands::wal::setup::{WalSetupRow, WalSetupState};
 

@@ -175,8 +175,7 @@ impl TargetCluster<'_> {
         if self.may_replace()
             && self.is_unused()
             && self.layout.mounts.is_none()
-            && (system_id_of(dir).is_ok_and(is_other)
-                || !exists(&dir.join(archiver::DIRECTORY).join(archiver::KEY_FILE)))
+            && (system_id_of(dir).is_ok_and(is_other) || !archiver::has_archiver(dir))
         {
             stop_server(dir, context);
         }

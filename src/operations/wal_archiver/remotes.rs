@@ -14,7 +14,7 @@ use crate::kit::rclone::portable_program;
 const CONFIG: &str = "rclone.conf";
 pub(super) const PROGRAM: &str = "rclone";
 
-/// What goes into the directory of the server's script.
+/// What goes into the server's private directory.
 #[derive(Default)]
 pub(super) struct RcloneFiles {
     /// Names and contents.
