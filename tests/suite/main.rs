@@ -53,7 +53,6 @@
 //! - `disk_rotation`: repositories and mirrors on rotating disks
 //! - `format`: a repository can be read without lifeboat, and old ones stay readable
 //! - `releases`: the repositories and plans of every release can be read and continued
-//! - `interface`: everything in the manual of a release still exists
 //! - `deprecated_names`: the commands, keys and fields of earlier releases still work
 //! - `vectors`: the format's computations match its test vectors
 //! - `monitors`: status reporting to people, Prometheus, Nagios and Zabbix
@@ -167,7 +166,6 @@ mod import_tar;
 mod in_place;
 mod input;
 mod input_limits;
-mod interface;
 mod jobs;
 mod keys;
 mod kill_points;

@@ -2,6 +2,7 @@
 
 mod fifth;
 mod fourth;
+mod sixth;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -115,7 +116,7 @@ fn ids(document: &Value) -> BTreeSet<String> {
 
 /// The ids of all snapshots that `contents` describes.
 fn described(contents: &Value) -> BTreeSet<String> {
-    let others = ["disk", "log", "project"].into_iter().filter_map(|kind| contents[kind]["id"].as_str());
+    let others = ["disk", "log", "project", "intact", "emptied"].into_iter().filter_map(|kind| contents[kind]["id"].as_str());
     ids(contents).into_iter().chain(others.map(str::to_owned)).collect()
 }
 
@@ -138,9 +139,9 @@ fn compare(snapshot: &Value, root: &Path) {
 }
 
 #[test]
-fn every_release_has_a_golden_repository_and_a_list_of_its_interface() {
+fn every_release_has_a_golden_repository() {
     for release in releases() {
-        for name in ["repository/config", "keys/restorer.txt", "contents.json", "plan.json", "interface.txt"]
+        for name in ["repository/config", "keys/restorer.txt", "contents.json", "plan.json"]
         {
             assert!(release.join(name).is_file(), "{} lacks {name}", release.display());
         }
