@@ -27,6 +27,7 @@ pub mod new_keys;
 pub mod opening;
 pub mod operator;
 pub mod output;
+pub mod output_file;
 pub mod passwords;
 pub mod plan_file;
 pub mod published;

@@ -102,7 +102,7 @@ pub fn capture_live(
 }
 
 /// Reads a state file; `path` may also be a directory written by `system capture`.
-fn from_file(path: &Path) -> Result<SystemState, Failure> {
+pub fn from_file(path: &Path) -> Result<SystemState, Failure> {
     let state_file = path.join(FILE_NAME);
     let path = if path.is_dir() { state_file.as_path() } else { path };
     let text = read_text(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {

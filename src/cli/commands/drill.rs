@@ -9,12 +9,14 @@ use std::time::Duration;
 use clap::ValueEnum;
 use config::values::{parse_duration, parse_size};
 use context::Context;
+use context::output_file::OutputGuard;
 use context::exit::{CommandResult, Failure};
 use context::safeguards::TrustedArg;
 use engine::sys::error::SysError;
 use engine::sys::file::remove_if_present;
 use operations::drill;
 use operations::drill::DrillRequest;
+use recovery::drill::saved;
 use support::schema::values::parse_percent;
 
 use crate::cli::values::parse_secret;
@@ -92,9 +94,12 @@ pub struct DrillRunArgs {
 
     /// Also write the signed record to this file, for `drill report FILE` and `drill verify FILE`
     ///
-    /// The file is removed first, so it never holds an earlier drill.
+    /// An earlier record is removed first, so the file never holds another drill.
     #[arg(long, value_name = "FILE")]
     pub save_record: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub guard: OutputGuard,
 
     /// Simulate the loss of this replica; repeatable
     #[arg(long, value_name = "NAME")]
@@ -238,14 +243,14 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         boot, check, boot_timeout, memory, secret, by, approved_by, owner, keep
     });
     match &args.command {
-        None => run_drill(&request, args.run.save_record.as_deref(), context),
+        None => run_drill(&request, args.run.save_record.as_deref(), &args.run.guard, context),
         Some(DrillCommand::List { local }) => show::list(*local, context),
         Some(DrillCommand::Show(args)) => show::show(args, context),
         Some(DrillCommand::Verify(args)) => show::verify(args, context),
     }
 }
 
-fn run_drill(request: &DrillRequest, record_copy: Option<&Path>, context: &Context) -> CommandResult {
+fn run_drill(request: &DrillRequest, record_copy: Option<&Path>, guard: &OutputGuard, context: &Context) -> CommandResult {
     if let Some(copy) = record_copy {
         if copy.symlink_metadata().is_ok_and(|found| !found.is_file()) {
             return Err(Failure::usage(format!(
@@ -253,6 +258,7 @@ fn run_drill(request: &DrillRequest, record_copy: Option<&Path>, context: &Conte
                 copy.display()
             )));
         }
+        guard.check(copy, |path| saved::load((path.to_owned(), false)).is_some(), context)?;
         // Find a wrong path now, not after hours of restoring.
         remove_if_present(copy)?;
         fs::write(copy, b"")

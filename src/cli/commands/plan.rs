@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use clap::ValueEnum;
 use config::values::parse_snapshot;
 use context::Context;
+use context::output_file::OutputGuard;
 use context::exit::CommandResult;
 use context::safeguards::TrustedArg;
 use context::selection::FilterArgs;
@@ -135,6 +136,9 @@ pub struct PlanBuildArgs {
     /// Write the plan to this file as well
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub guard: OutputGuard,
 
     #[command(flatten)]
     pub trust: TrustedArg,

@@ -26,6 +26,9 @@ use crate::cli::commands::plan::PlanBuildArgs;
 pub(crate) fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let (source, file) = read(&args.file, context)?;
+    if let Some(path) = &args.output {
+        args.guard.check(path, |path| BuiltPlan::read(path).is_ok(), context)?;
+    }
     let plan = build_and_save(&source, &file, context)?;
     if let Some(path) = &args.output {
         plan.write(path)?;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use config::environment::BaseDirectory;
 use context::Context;
+use context::output_file::OutputGuard;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::sys::file::{create_private_dir, read_bounded};
@@ -61,6 +62,8 @@ pub struct RunbookShowArgs {
     /// Write the output to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    #[command(flatten)]
+    pub guard: OutputGuard,
     #[command(flatten)]
     pub place: RunbookDirArgs,
 }
@@ -282,17 +285,15 @@ pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
         });
     }
     let contacts = contact_list(context);
-    write_output(&render(&runbook, &planned, &contacts, args.format), args.output.as_deref(), context)
+    write_output(&render(&runbook, &planned, &contacts, args.format), args.output.as_deref(), &args.guard, context)
 }
 
 /// Writes text to a file, or to standard output.
-pub(crate) fn write_output(text: &str, file: Option<&Path>, context: &Context) -> CommandResult {
+pub(crate) fn write_output(text: &str, file: Option<&Path>, guard: &OutputGuard, context: &Context) -> CommandResult {
     match file {
         None => context.output.text(text),
         Some(file) => {
-            std::fs::write(file, text).map_err(|error| {
-                Failure::new(ErrorKind::Failed, format!("cannot write {}: {error}", escape::path(file)))
-            })?;
+            guard.write_text(file, text, context)?;
             context.output.note(&format!("wrote {}", escape::path(file)));
             Ok(CommandOutcome::Done)
         }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use context::Context;
+use context::output_file::OutputGuard;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::objects::evidence::EvidenceError;
@@ -30,6 +31,8 @@ pub struct ReportArgs {
     /// Write the report to a file
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    #[command(flatten)]
+    pub guard: OutputGuard,
     /// Compare with the signed journal and approvals in the repository as well
     #[arg(long)]
     pub repository: bool,
@@ -127,5 +130,5 @@ fn write(args: &ReportArgs, context: &Context, report: &RunReport) -> CommandRes
         // Strings, numbers and lists always serialise to JSON.
         RunbookReportFormat::Json => format!("{}\n", serde_json::to_string(report).unwrap_or_default()),
     };
-    write_output(&text, args.output.as_deref(), context)
+    write_output(&text, args.output.as_deref(), &args.guard, context)
 }

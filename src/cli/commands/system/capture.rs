@@ -7,6 +7,7 @@ use clap::ValueEnum;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use config::values::parse_duration;
 use context::Context;
+use context::output_file::OutputGuard;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::selection::FilterArgs;
 use context::system_state::{self, SystemStateSource, parse_state};
@@ -26,6 +27,9 @@ pub struct CaptureArgs {
     /// Write to this file; or to this new or empty directory, with the captured files (end it with /)
     #[arg(long, short, value_name = "FILE|DIR")]
     pub output: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub guard: OutputGuard,
 
     /// Capture the system below this directory instead of the running one
     #[arg(long, value_name = "DIR", default_value = "/")]
@@ -47,6 +51,9 @@ pub struct CaptureArgs {
 }
 
 pub(crate) fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
+    if let Some(path) = &args.output {
+        args.guard.check(path, |path| system_state::from_file(path).is_ok(), context)?;
+    }
     let mut captured = system_state::capture_live(&args.root, args.timeout, args.with_luks_headers, context)?;
     if !args.with_secrets {
         captured.state.redact();
