@@ -38,8 +38,12 @@ impl OutputGuard {
         if self.force || !has_contents || is_earlier_output(path) {
             return Ok(());
         }
-        let summary = format!("{} has contents that this command is not known to have written", escape::path(path));
-        let question = Question { summary, items: Vec::new(), total: 0, prompt: "Overwrite it?", option: "--force" };
+        // Behind a symbolic link, it is another file that would be lost.
+        let file = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let summary =
+            format!("{} has contents that this command is not known to have written", escape::path(&file));
+        let question =
+            Question { summary, items: Vec::new(), total: 0, prompt: "Overwrite it?", option: "--force" };
         require(context, &question)
     }
 
@@ -49,7 +53,8 @@ impl OutputGuard {
         let (receipt, hash) = (receipt_path(path, context)?, blake3::hash(text.as_bytes()).to_string());
         let is_unedited = |path: &Path| {
             let present = read_bounded(path, TEXT_MAX_BYTES).map(|bytes| blake3::hash(&bytes).to_string());
-            present.is_ok_and(|present| present == hash || read_json::<String>(&receipt, 1024) == Some(present))
+            present
+                .is_ok_and(|present| present == hash || read_json::<String>(&receipt, 1024) == Some(present))
         };
         self.check(path, is_unedited, context)?;
         fs::write(path, text).map_err(|error| SysError::at("write", path, error))?;

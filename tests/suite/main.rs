@@ -72,6 +72,7 @@
 //! - `browse`: the web interface shows and sends only what was saved, and only to authorized users
 //! - `disks`: block devices are backed up whole, and written back only where that is safe and needed
 //! - `guards`: every safety check of restores and loads applies at every entry point
+//! - `only_copy`: without consent, no command, step or hint destroys the only copy of anything, or exposes it
 //! - `s3`: repositories in buckets, on a real server
 //! - `s3_providers`, `conditional_writes`, `cold_storage`: quirks of S3 servers, and archive storage classes
 //! - `runbook`, `runbook_crash`, `runbook_database`, `runbook_approvals`, `runbook_plan`: disaster runbooks,
@@ -185,6 +186,7 @@ mod network_faults;
 mod notify;
 mod object_faults;
 mod object_lock;
+mod only_copy;
 mod other_accounts;
 mod other_hardware;
 mod parity_repair;

@@ -116,7 +116,9 @@ fn ids(document: &Value) -> BTreeSet<String> {
 
 /// The ids of all snapshots that `contents` describes.
 fn described(contents: &Value) -> BTreeSet<String> {
-    let others = ["disk", "log", "project", "intact", "emptied"].into_iter().filter_map(|kind| contents[kind]["id"].as_str());
+    let others = ["disk", "log", "project", "intact", "emptied"]
+        .into_iter()
+        .filter_map(|kind| contents[kind]["id"].as_str());
     ids(contents).into_iter().chain(others.map(str::to_owned)).collect()
 }
 
@@ -141,8 +143,7 @@ fn compare(snapshot: &Value, root: &Path) {
 #[test]
 fn every_release_has_a_golden_repository() {
     for release in releases() {
-        for name in ["repository/config", "keys/restorer.txt", "contents.json", "plan.json"]
-        {
+        for name in ["repository/config", "keys/restorer.txt", "contents.json", "plan.json"] {
             assert!(release.join(name).is_file(), "{} lacks {name}", release.display());
         }
     }
@@ -214,7 +215,7 @@ fn the_log_the_host_list_the_disk_and_the_import_of_the_third_release_are_read()
     assert!(retired.is_some_and(|line| line.contains("retired: replaced")), "{roster:?}");
 
     let log = golden.run("restorer", 0, "wal list").stdout;
-    assert!(log.lines().any(|line| line.starts_with("db1/main") && line.ends_with("none")), "{log}");
+    assert!(log.lines().any(|line| line.starts_with("db1/nightly/main") && line.ends_with("none")), "{log}");
     golden.run("restorer", 0, "database restore main --host db1 --at latest --to then --dry-run");
 }
 

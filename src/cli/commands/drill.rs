@@ -9,8 +9,8 @@ use std::time::Duration;
 use clap::ValueEnum;
 use config::values::{parse_duration, parse_size};
 use context::Context;
-use context::output_file::OutputGuard;
 use context::exit::{CommandResult, Failure};
+use context::output_file::OutputGuard;
 use context::safeguards::TrustedArg;
 use engine::sys::error::SysError;
 use engine::sys::file::remove_if_present;
@@ -250,7 +250,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     }
 }
 
-fn run_drill(request: &DrillRequest, record_copy: Option<&Path>, guard: &OutputGuard, context: &Context) -> CommandResult {
+fn run_drill(
+    request: &DrillRequest,
+    record_copy: Option<&Path>,
+    guard: &OutputGuard,
+    context: &Context,
+) -> CommandResult {
     if let Some(copy) = record_copy {
         if copy.symlink_metadata().is_ok_and(|found| !found.is_file()) {
             return Err(Failure::usage(format!(

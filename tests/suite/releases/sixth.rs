@@ -60,7 +60,8 @@ fn its_runbook_of_schema_1_still_recovers_and_its_drill_has_become_harmless() {
     fs::create_dir(&site).unwrap();
     fs::write(site.join("stale"), "only copy").unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let inputs = format!("--input target={} --input server={}", site.display(), listener.local_addr().unwrap());
+    let inputs =
+        format!("--input target={} --input server={}", site.display(), listener.local_addr().unwrap());
     let (sender, requests) = std::sync::mpsc::channel();
     thread::spawn(move || while sender.send(answer(&listener)).is_ok() {});
     golden.run("restorer", 0, "runbook fetch recover --dir fetched");
@@ -68,9 +69,16 @@ fn its_runbook_of_schema_1_still_recovers_and_its_drill_has_become_harmless() {
     golden.run("restorer", 0, &format!("runbook run recover --dir fetched --mode drill {inputs}"));
     assert_eq!(fs::read_to_string(site.join("stale")).unwrap(), "only copy");
 
-    golden.run("restorer", 0, &format!("runbook run recover --dir fetched --mode live {inputs} --input note=a&b"));
+    golden.run(
+        "restorer",
+        0,
+        &format!("runbook run recover --dir fetched --mode live {inputs} --input note=a&b"),
+    );
     compare(&contents["snapshots"][2], &site);
-    assert_eq!(requests.iter().find(|line| !line.contains("note=back")).unwrap(), "GET /health/ready?note=a%26b HTTP/1.1");
+    assert_eq!(
+        requests.iter().find(|line| !line.contains("note=back")).unwrap(),
+        "GET /health/ready?note=a%26b HTTP/1.1"
+    );
 }
 
 #[test]
@@ -81,9 +89,13 @@ fn its_state_alarm_mirror_binary_log_and_kit_work() {
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suite/releases/sixth.sh");
     let sandbox = Sandbox::new();
-    let mut shell =
-        sandbox.command_of(Path::new("unshare"), &["--mount", "--uts", "--pid", "--fork", "--mount-proc", "sh"]);
-    shell.arg(script).arg(&releases()[5]).arg(env!("CARGO_BIN_EXE_lifeboat")).env("PATH", "/usr/bin:/usr/sbin:/bin");
+    let mut shell = sandbox
+        .command_of(Path::new("unshare"), &["--mount", "--uts", "--pid", "--fork", "--mount-proc", "sh"]);
+    shell
+        .arg(script)
+        .arg(&releases()[5])
+        .arg(env!("CARGO_BIN_EXE_lifeboat"))
+        .env("PATH", "/usr/bin:/usr/sbin:/bin");
     let run = finish(shell);
     assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
 }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use config::environment::BaseDirectory;
 use context::Context;
-use context::output_file::OutputGuard;
 use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::output_file::OutputGuard;
 use engine::base::error_kind::ErrorKind;
 use engine::sys::file::{create_private_dir, read_bounded};
 use engine::text::table::TextTable;
@@ -285,11 +285,21 @@ pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
         });
     }
     let contacts = contact_list(context);
-    write_output(&render(&runbook, &planned, &contacts, args.format), args.output.as_deref(), &args.guard, context)
+    write_output(
+        &render(&runbook, &planned, &contacts, args.format),
+        args.output.as_deref(),
+        &args.guard,
+        context,
+    )
 }
 
 /// Writes text to a file, or to standard output.
-pub(crate) fn write_output(text: &str, file: Option<&Path>, guard: &OutputGuard, context: &Context) -> CommandResult {
+pub(crate) fn write_output(
+    text: &str,
+    file: Option<&Path>,
+    guard: &OutputGuard,
+    context: &Context,
+) -> CommandResult {
     match file {
         None => context.output.text(text),
         Some(file) => {

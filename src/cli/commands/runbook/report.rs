@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use context::Context;
-use context::output_file::OutputGuard;
 use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::output_file::OutputGuard;
 use engine::base::error_kind::ErrorKind;
 use engine::repo::objects::evidence::EvidenceError;
 use engine::sys::journal;
