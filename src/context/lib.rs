@@ -11,6 +11,7 @@ pub mod command_line;
 pub mod consent;
 pub mod console;
 pub mod container;
+pub mod databases;
 pub mod deadline;
 pub mod disks;
 pub mod epochs;

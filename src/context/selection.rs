@@ -130,53 +130,6 @@ pub fn choose_own(
     Ok(print_notes(context, (repository, name), chosen))
 }
 
-/// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
-/// If the dump will replace local data (`is_own`), a name without a host matches only this machine's
-/// snapshots.
-pub fn choose_dump(
-    context: &Context,
-    browse_context: &BrowseContext<'_>,
-    name: &SnapshotName,
-    filter: &FilterArgs,
-    (dump, is_own): (&str, bool),
-) -> Result<Snapshot, Failure> {
-    let choose = |filter: &SnapshotFilter| {
-        if is_own {
-            Ok(select::choose_for_this_host(
-                browse_context,
-                name,
-                filter,
-                &own_hosts(context)?,
-                context.clock.now(),
-            )?)
-        } else {
-            Ok(select::choose(browse_context, name, filter, context.clock.now())?)
-        }
-    };
-    let base_filter = filter.preferring_this_machine(context, browse_context.repository.repository());
-    // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
-    let chosen = match name.base {
-        SnapshotSelector::Id(_) => choose(&base_filter),
-        _ => choose(&SnapshotFilter { dump: Some(dump.to_owned()), ..base_filter.clone() })
-            .or_else(|_: Failure| choose(&base_filter)),
-    };
-    // A replacement machine may be named differently from the machine that made the backup.
-    let add_other_host_hint = |failure: Failure| {
-        let name = SnapshotName { host: None, ..name.clone() };
-        let filter = SnapshotFilter { dump: Some(dump.to_owned()), ..base_filter.clone() };
-        let Ok(other) = select::choose(browse_context, &name, &filter, context.clock.now()) else {
-            return failure;
-        };
-        let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
-        failure.add_hint(&format!("the host {host} has such a snapshot, {id}: specify that host to use it"))
-    };
-    Ok(print_notes(
-        context,
-        (browse_context.repository.repository(), name),
-        chosen.map_err(add_other_host_hint)?,
-    ))
-}
-
 /// The host name for this machine's backups, unless a job or an option overrides it.
 pub fn own_host(context: &Context) -> Result<String, Failure> {
     let configured = context.settings()?.defaults.host.clone();
@@ -321,7 +274,7 @@ fn why_behind(context: &Context, repository: &Repository, chosen: &Snapshot) -> 
 }
 
 /// Prints any notes and warnings about the selection, and returns the snapshot.
-fn print_notes(
+pub(crate) fn print_notes(
     context: &Context,
     (repository, name): (&Repository, &SnapshotName),
     chosen: ChosenSnapshot,

@@ -23,6 +23,7 @@ mod generator;
 pub mod load;
 pub mod manifest;
 pub mod mysql;
+pub mod name;
 pub mod postgres;
 pub mod redis;
 pub mod resident;

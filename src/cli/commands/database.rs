@@ -9,10 +9,12 @@ mod point_in_time;
 mod report;
 mod restore;
 
+use config::values::parse_snapshot;
 use context::Context;
-use context::exit::CommandResult;
+use context::exit::{CommandResult, Failure};
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::repo::snapshot::choose::name::SnapshotName;
 use operations::notify::{self, Activity};
 
 use crate::cli::commands::database::list::DatabaseListArgs;
@@ -55,6 +57,35 @@ pub(crate) fn run(command: &DatabaseCommand, context: &Context) -> CommandResult
     }
 }
 
+/// The snapshot, and the dump's name in it, that the arguments `SNAP [NAME]` mean. A lone argument that is no snapshot
+/// names the dump.
+fn parse_names<'a>(first: &'a str, second: Option<&'a str>) -> Result<(SnapshotName, Option<&'a str>), Failure> {
+    let (snapshot, dump) = match (parse_snapshot(first), second) {
+        (Ok(snapshot), None) => return Ok((snapshot, None)),
+        (Ok(snapshot), Some(dump)) => (snapshot, dump),
+        (Err(_), None) => (SnapshotName::LATEST, first),
+        (Err(why), Some(_)) => return Err(Failure::usage(format!("{first:?} is not a snapshot: {why}"))),
+    };
+    let (snapshot, dump) = database::name::narrow(&snapshot, dump)?;
+    Ok((snapshot, Some(dump)))
+}
+
 fn databases_of(snapshot: &Snapshot) -> impl Iterator<Item = &Attachment> {
     snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE)
+}
+
+fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
+    let dumps: Vec<&Attachment> = databases_of(snapshot).collect();
+    let names = dumps.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
+    let id = snapshot.id.short();
+    match (name, &dumps[..]) {
+        (_, []) => Err(Failure::usage(format!("snapshot {id} has no database dump"))
+            .hint("a job dumps only the databases listed in its [[job.NAME.database]]")),
+        (None, [one]) => Ok(one),
+        (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: specify one of {names}"))),
+        (Some(name), all) => all.iter().find(|one| one.name == name).copied().ok_or_else(|| {
+            Failure::usage(format!("snapshot {id} has no dump {name:?}"))
+                .hint(format!("available dumps: {names}"))
+        }),
+    }
 }

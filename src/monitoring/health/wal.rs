@@ -115,7 +115,7 @@ impl WalHealth {
         let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
         let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
         let (text, command) = if let Some(error) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
-            (format!("{name}: {error}"), "lifeboat wal setup --apply".to_owned())
+            (format!("{name}: {error}"), format!("lifeboat wal setup {}/{name} --apply", job.job))
         } else if self.is_broken && lag <= limit {
             let flaw = self.flaw.clone().unwrap_or_else(|| format!("lacks {}", self.gaps.join(", ")));
             let text =

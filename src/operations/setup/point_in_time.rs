@@ -61,12 +61,13 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
         if let Some(group) = group.filter(|_| !stores.iter().all(is_group_owned)) {
             run(Invocation::shell(&sharing_command(group, &stores)))?;
         }
+        let full_name = format!("{name}/{}", database.name);
         let wal_setup = |options: &[&str]| {
             context.output.note(&format!(
                 "\n$ lifeboat wal setup {}",
-                [&[database.name.as_str()], options].concat().join(" ")
+                [&[full_name.as_str()], options].concat().join(" ")
             ));
-            let args = ["wal", "setup", &database.name].into_iter().chain(options.iter().copied());
+            let args = ["wal", "setup", &full_name].into_iter().chain(options.iter().copied());
             run_self(args.map(OsString::from).collect(), ChildInput::Nothing, !context.output.json, context)
         };
         let mut output = wal_setup(&["--apply"])?;

@@ -109,7 +109,7 @@ impl<'a> DumpLoader<'a> {
             let name = shell(&dump.name);
             return Err(LoadError::usage(format!(
                 "{name} is loaded by a custom command, into a database that may contain data; to allow \
-                 that, use `lifeboat database restore {id} {name} --replace`, or `method = \"replace\"` in \
+                 that, add --replace to `lifeboat database restore`, or `method = \"replace\"` to \
                  a plan"
             )));
         }

@@ -360,7 +360,7 @@ const DRILL_STEP: &[SchemaField] = &[
 
 const DATABASE: &[SchemaField] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
-    field("dump", TEMPLATE, "The dump, by its name in the job; optional if there is only one."),
+    field("dump", TEMPLATE, "The dump, as NAME or JOB/NAME; optional if there is only one."),
     field("only", TEMPLATES, "Only these databases of the dump."),
     field(
         "to",

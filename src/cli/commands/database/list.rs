@@ -1,39 +1,48 @@
 //! `lifeboat database list`: lists the database dumps of a snapshot.
 
-use config::values::parse_snapshot;
 use context::Context;
 use context::browsing::BrowseSession;
+use context::databases::choose_dump;
 use context::exit::{CommandOutcome, CommandResult};
 use context::selection::FilterArgs;
 use database::cluster::CONFIG_ROLE;
 use database::manifest;
 use engine::base::role::Role;
 use engine::repo::snapshot::attachment::Attachment;
-use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::text::format;
 use engine::text::table::TextTable;
 
-use crate::cli::commands::database::databases_of;
+use crate::cli::commands::database::{databases_of, find_dump, parse_names};
 
 /// The options of `database list`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat database list latest": "Show the dumps in the newest snapshot: engines, versions, positions, \
                                       files.",
+    "lifeboat database list wiki/mariadb": "Show the newest dump of the database `mariadb` of the job `wiki`.",
 })]
 pub struct DatabaseListArgs {
     /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or an id prefix
-    #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
-    pub snapshot: SnapshotName,
+    #[arg(value_name = "SNAP")]
+    pub snapshot: String,
+
+    /// Only this dump, as NAME, JOB/NAME or HOST/JOB/NAME; the snapshot may then be omitted
+    #[arg(value_name = "NAME")]
+    pub name: Option<String>,
 
     #[command(flatten)]
     pub filter: FilterArgs,
 }
 
 pub(crate) fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
+    let (name, dump) = parse_names(&args.snapshot, args.name.as_deref())?;
     let session = BrowseSession::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
-    let snapshot = session.snapshot(&args.snapshot, &args.filter)?;
-    let databases: Vec<&Attachment> = databases_of(&snapshot).collect();
+    let snapshot = match dump {
+        Some(_) => choose_dump(context, &session.browse_context()?, &name, &args.filter, (dump, false))?,
+        None => session.snapshot(&name, &args.filter)?,
+    };
+    let databases: Vec<&Attachment> =
+        if dump.is_some() { vec![find_dump(&snapshot, dump)?] } else { databases_of(&snapshot).collect() };
     session.finish();
     if context.output.json {
         let schema = "lifeboat.database-list/1";

@@ -8,6 +8,7 @@ use context::locks;
 use context::selection::own_hosts;
 use database::cluster::recover::RecoveredCluster;
 use database::manifest::DumpManifest;
+use database::name::DatabaseName;
 use database::restore::{ClusterRequest, LoadTarget};
 use engine::base::time::Clock as _;
 use engine::browse::browse_context::BrowseContext;
@@ -248,16 +249,17 @@ impl PointInTimeArgs {
 pub(crate) fn print_next_steps(
     request: &ClusterRequest,
     recovered: &RecoveredCluster,
-    dump: &Attachment,
+    (snapshot, dump): (&Snapshot, &Attachment),
     context: &Context,
 ) {
+    let unarchived = format!(
+        "this cluster does not archive its WAL; if it replaces the original, run `lifeboat wal setup {} --apply`, and take a backup",
+        escape::shell(&DatabaseName::of(snapshot, dump).in_job())
+    );
     let next = match &request.stop {
         _ if request.is_standby => None,
         Some(_) if request.succeeds_original => Some("take a backup once the server is running"),
-        Some(_) => Some(
-            "this cluster does not archive its WAL; if it replaces the original, run `lifeboat wal setup --apply`, and \
-             take a backup",
-        ),
+        Some(_) => Some(unarchived.as_str()),
         None => has_window(dump).then_some(
             "restored to the time of the backup, with archiving off; `--at latest` also replays all WAL archived since",
         ),

@@ -8,9 +8,9 @@ use config::values::parse_snapshot;
 use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::{CommandOutcome, CommandResult, Failure};
-use context::passwords;
+use context::{databases, passwords};
 use context::safeguards::{self, TrustedArg};
-use context::selection::{self, FilterArgs};
+use context::selection::FilterArgs;
 use context::unambiguous::{RestoredPart, qualify};
 use database::manifest::{self, DumpManifest};
 use database::restore::LoadTarget;
@@ -39,7 +39,7 @@ use crate::cli::commands::database::destination::parse_destination;
 use crate::cli::commands::database::loading::LoadRunner;
 use crate::cli::commands::database::point_in_time::{self, PointInTimeArgs, RecoveryPointOutput};
 use crate::cli::commands::database::report::{self, ActionRow};
-use crate::cli::commands::database::{available, databases_of};
+use crate::cli::commands::database::{available, databases_of, find_dump, parse_names};
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
 
@@ -50,6 +50,7 @@ const MANIFEST_MAX_BYTES: u64 = 64 << 20;
         "List all dumps with their age, size and the command that restores each.",
     "lifeboat database restore latest main --dry-run":
         "Show every command that would load the dump `main` into its original server.",
+    "lifeboat database restore wiki/mariadb --replace": "Roll back the database `mariadb` of the job `wiki`.",
     "lifeboat database restore latest main --to /run/postgresql:5433 --run-as postgres":
         "Load it into another PostgreSQL server, whose socket is in /run/postgresql.",
     "lifeboat database restore latest main --to root@/run/mysqld/mysqld.sock":
@@ -81,7 +82,9 @@ pub struct DatabaseRestoreArgs {
     #[command(flatten)]
     pub filter: FilterArgs,
 
-    /// The dump, by its name in the job; may be omitted if there is only one
+    /// The dump, as NAME, JOB/NAME or HOST/JOB/NAME; may be omitted if there is only one
+    ///
+    /// A name that several jobs have is refused.
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
 
@@ -179,10 +182,10 @@ pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResul
     let Some((name, dump)) = args.requested_dump()? else {
         return available::show(&args.filter, &session, context);
     };
-    let (browse_context, dump_name) = (session.browse_context()?, dump.unwrap_or_default());
-    let (choice, part) = ((dump_name, args.to.is_none()), (RestoredPart::Dump(dump), args.to.is_none()));
+    let browse_context = session.browse_context()?;
+    let (choice, part) = ((dump, args.to.is_none()), (RestoredPart::Dump(dump), args.to.is_none()));
     let name = if args.unambiguous { qualify(context, &browse_context, &name, part)? } else { name };
-    let snapshot = selection::choose_dump(context, &browse_context, &name, &args.filter, choice)?;
+    let snapshot = databases::choose_dump(context, &browse_context, &name, &args.filter, choice)?;
     args.trust.apply(context);
     let safeguards = safeguards::safeguards(&context.repository(None)?, context)?;
     let (named_dump, is_pinned) = (
@@ -302,7 +305,7 @@ pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResul
         args.dry_run,
     )?;
     if let Some(recovered) = &cluster {
-        point_in_time::print_next_steps(&target.cluster, recovered, attachment, context);
+        point_in_time::print_next_steps(&target.cluster, recovered, (&snapshot, attachment), context);
     }
     if has_log(attachment) && cluster.is_none() && target.binlog.is_none() && !args.dry_run {
         context.output.note(
@@ -378,17 +381,12 @@ fn running_container(name: &str) -> Result<ContainerExec, Failure> {
 }
 
 impl DatabaseRestoreArgs {
-    /// The requested snapshot and dump, if any. A lone argument that is not a snapshot name names the dump.
+    /// The requested snapshot and dump, if any.
     fn requested_dump(&self) -> Result<Option<(SnapshotName, Option<&str>)>, Failure> {
-        let (first, second) = (self.snapshot.as_deref(), self.name.as_deref());
-        let Some(first) = first else {
+        let Some(first) = &self.snapshot else {
             return Ok(self.moment.is_given().then_some((SnapshotName::LATEST, None)));
         };
-        match (parse_snapshot(first), second) {
-            (Ok(name), dump) => Ok(Some((name, dump))),
-            (Err(_), None) => Ok(Some((SnapshotName::LATEST, Some(first)))),
-            (Err(why), Some(_)) => Err(Failure::usage(format!("{first:?} is not a snapshot: {why}"))),
-        }
+        parse_names(first, self.name.as_deref()).map(Some)
     }
 
     /// This command line, pinned to the snapshot `id`, because a newer snapshot may exist when it is retried.
@@ -425,22 +423,6 @@ impl DatabaseRestoreArgs {
             ..DatabaseSettings::default()
         })?;
         Ok(InheritedEnvironment::new(attachment.engine(), password))
-    }
-}
-
-fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
-    let dumps: Vec<&Attachment> = databases_of(snapshot).collect();
-    let names = dumps.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
-    let id = snapshot.id.short();
-    match (name, &dumps[..]) {
-        (_, []) => Err(Failure::usage(format!("snapshot {id} has no database dump"))
-            .hint("a job dumps only the databases listed in its [[job.NAME.database]]")),
-        (None, [one]) => Ok(one),
-        (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: specify one of {names}"))),
-        (Some(name), all) => all.iter().find(|one| one.name == name).copied().ok_or_else(|| {
-            Failure::usage(format!("snapshot {id} has no dump {name:?}"))
-                .hint(format!("available dumps: {names}"))
-        }),
     }
 }
 

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use config::database::DatabaseSettings;
 use context::Context;
+use context::databases::{ConfiguredDatabase, configured};
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::text::{escape, format};
-use operations::backup::binlog::{ArchivedDatabase, archived_databases};
+use operations::backup::binlog::ArchivedDatabase;
 use operations::setup::point_in_time::{back_up, repair_archivers};
 use serde::Serialize;
 
@@ -30,7 +32,7 @@ const BACKUP_INTERVAL: Duration = Duration::from_secs(3600);
     "lifeboat wal archive": "Store everything that the servers have committed so far.",
 })]
 pub struct Args {
-    /// Only these jobs or databases
+    /// Only these jobs, or these databases as NAME or JOB/NAME
     #[arg(value_name = "JOB|DATABASE")]
     pub names: Vec<String>,
 }
@@ -46,42 +48,41 @@ struct BinlogArchiveRow<'a> {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let (mut remaining, mut repaired, mut has_binlog) = (args.clone(), Vec::new(), false);
-    for (name, job) in &context.settings()?.job {
-        let is_named = args.names.is_empty() || args.names.contains(name);
-        let archives_binlog = job.database.iter().any(|one| one.archives_binlog());
-        has_binlog |= is_named && archives_binlog;
-        if is_named && job.database.iter().any(|one| one.archives_in_container()) {
-            repaired.push(repair_archivers(job, context));
-            remaining.names.retain(|other| other != name || archives_binlog);
-        }
+    let applies = |one: &DatabaseSettings| one.archives_binlog() || one.archives_in_container();
+    // The timers name their jobs, whatever the databases of other jobs are called.
+    let mut names = Vec::new();
+    for typed in &args.names {
+        let databases = context.settings()?.job.get(typed).into_iter().flat_map(|job| &job.database);
+        let of_job =
+            Vec::from_iter(databases.filter(|one| applies(one)).map(|one| format!("{typed}/{}", one.name)));
+        names.extend(if of_job.is_empty() { vec![typed.clone()] } else { of_job });
     }
-    let outcome = if repaired.is_empty() || has_binlog || !remaining.names.is_empty() {
-        archive_binlogs(&remaining, context)?
-    } else if context.output.json && repaired.iter().all(Result::is_ok) {
-        let databases: [BinlogArchiveRow<'_>; 0] = [];
-        context.output.document(&object! { schema: "lifeboat.wal-archive/1", databases: &databases })?
-    } else {
-        CommandOutcome::Done
-    };
-    repaired.into_iter().collect::<Result<(), _>>().map(|()| outcome)
-}
-
-fn archive_binlogs(args: &Args, context: &Context) -> CommandResult {
-    let mut databases = archived_databases(context)?;
-    databases.retain(|one| {
-        args.names.is_empty()
-            || args.names.iter().any(|name| name == one.job_name || *name == one.settings.name)
-    });
-    if databases.is_empty() {
+    let Some(named) = configured(context, &names, applies)? else {
         let subject = if args.names.is_empty() { "no database" } else { "no database of that name or job" };
         return Err(Failure::usage(format!(
             "{subject} has the engine mysql or mariadb, and `point_in_time`"
         ))
         .hint("PostgreSQL archives its WAL by itself; see `lifeboat man point-in-time`"));
-    }
+    };
+    let (binlogs, mut in_containers): (Vec<_>, Vec<_>) =
+        named.into_iter().partition(|one| one.settings.archives_binlog());
+    in_containers.dedup_by_key(|one| one.job_name);
+    let repaired = Vec::from_iter(in_containers.iter().map(|one| repair_archivers(one.job, context)));
+    let databases =
+        Vec::from_iter(binlogs.into_iter().map(|ConfiguredDatabase { job_name, job, settings, .. }| {
+            ArchivedDatabase { job_name, job, settings }
+        }));
+    let outcome = if databases.is_empty() && repaired.iter().any(Result::is_err) {
+        CommandOutcome::Done
+    } else {
+        archive_binlogs(&databases, context)?
+    };
+    repaired.into_iter().collect::<Result<(), _>>().map(|()| outcome)
+}
+
+fn archive_binlogs(databases: &[ArchivedDatabase<'_>], context: &Context) -> CommandResult {
     let (mut rows, mut failures) = (Vec::new(), Vec::new());
-    for database in &databases {
+    for database in databases {
         let mut row =
             BinlogArchiveRow { job: database.job_name, name: &database.settings.name, ..Default::default() };
         let failure = archive(database, &mut row, context).err().map(|failure| failure.context(row.name));

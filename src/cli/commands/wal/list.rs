@@ -30,6 +30,8 @@ pub struct Args {}
 struct WalArchiveRow {
     system: String,
     host: Option<String>,
+    #[serde(skip)]
+    job: Option<String>,
     name: Option<String>,
     timeline: u32,
     from: Option<Timestamp>,
@@ -58,6 +60,7 @@ pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
         WalArchiveRow {
             system: archive.system_id.to_string(),
             host: cluster_bases.last().map(|base| base.snapshot.host.clone()),
+            job: cluster_bases.last().and_then(|base| base.snapshot.job.clone()),
             name: cluster_bases.last().map(|base| base.attachment.name.clone()),
             timeline: wal_coverage.timeline,
             from: wal_coverage.from,
@@ -100,6 +103,7 @@ fn binlog_row(archive: &BinlogArchive, dumps: &[BinlogDump<'_>], now: Timestamp)
     WalArchiveRow {
         system: archive.stream.to_string(),
         host: newest.map(|dump| dump.snapshot.host.clone()),
+        job: newest.and_then(|dump| dump.snapshot.job.clone()),
         name: newest.map(|dump| dump.attachment.name.clone()),
         from,
         until,
@@ -116,8 +120,9 @@ fn table(archives: &[WalArchiveRow]) -> TextTable {
     let mut table = TextTable::from_header("DATABASE  SYSTEM  #TIMELINE  FROM  UNTIL  #BASES  #SIZE  GAPS");
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), format::timestamp);
     for archive in archives {
+        let job = archive.job.as_deref().unwrap_or_default();
         let name =
-            archive.host.as_ref().zip(archive.name.as_ref()).map(|(host, name)| format!("{host}/{name}"));
+            archive.host.as_ref().zip(archive.name.as_ref()).map(|(host, name)| format!("{host}/{job}/{name}"));
         let pending = archive.pending.iter().map(|name| format!("{name} (may still be uploading)"));
         let changes = archive.server_changes.iter().map(ToString::to_string);
         let gaps: Vec<String> = archive.gaps.iter().cloned().chain(pending).chain(changes).collect();

@@ -9,6 +9,7 @@ use config::database::DatabaseSettings;
 use config::model::JobSettings;
 use config::values::parse_duration;
 use context::Context;
+use context::databases::{ConfiguredDatabase, configured};
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
 use database::client::DumpSource;
@@ -46,7 +47,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
     "lifeboat wal setup nightly --apply": "Apply the settings for the databases of the job `nightly`.",
 })]
 pub struct Args {
-    /// Only these jobs or databases
+    /// Only these jobs, or these databases as NAME or JOB/NAME
     #[arg(value_name = "JOB|DATABASE")]
     pub names: Vec<String>,
 
@@ -82,32 +83,23 @@ struct WalSetupRow<'a> {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let mut rows = Vec::new();
-    for (name, job) in &context.settings()?.job {
-        let is_named = |one: &DatabaseSettings| {
-            args.names.is_empty() || args.names.contains(name) || args.names.contains(&one.name)
-        };
-        for database in job.database.iter().filter(|one| one.point_in_time.is_some() && is_named(one)) {
-            let result = if database.archives_binlog() {
-                binlog::set_up(
-                    ArchivedDatabase { job_name: name, job, settings: database },
-                    args.apply,
-                    context,
-                )
-            } else {
-                set_up(args, (name, job), database, context).map(|row| (summary(&row, args), row))
-            };
-            let (text, row) = result.map_err(|failure| failure.context(&database.name))?;
-            if !context.output.json {
-                context.output.text(&text)?;
-            }
-            rows.push(row);
-        }
-    }
-    if rows.is_empty() {
+    let Some(databases) = configured(context, &args.names, |one| one.point_in_time.is_some())? else {
         let subject = if args.names.is_empty() { "no database" } else { "no database of that name or job" };
         return Err(Failure::usage(format!("{subject} has the setting `point_in_time`"))
             .hint("add `point_in_time = \"14d\"` to a [[job.NAME.database]] of the engine postgres, mysql or mariadb"));
+    };
+    let mut rows = Vec::new();
+    for ConfiguredDatabase { name, job_name, job, settings } in databases {
+        let result = if settings.archives_binlog() {
+            binlog::set_up(ArchivedDatabase { job_name, job, settings }, args.apply, context)
+        } else {
+            set_up(args, (job_name, job), settings, context).map(|row| (summary(&row, args), row))
+        };
+        let (text, row) = result.map_err(|failure| failure.context(name.in_job()))?;
+        if !context.output.json {
+            context.output.text(&text)?;
+        }
+        rows.push(row);
     }
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-setup/1", databases: &rows })?;
@@ -227,7 +219,7 @@ fn verify_archiving(
 
 fn summary(row: &WalSetupRow<'_>, args: &Args) -> String {
     let statements: String = row.statements.iter().map(|one| format!("  {one}\n")).collect();
-    let name = row.name;
+    let name = escape::shell(&format!("{}/{}", row.job, row.name));
     let applied_text = if args.apply && !statements.is_empty() {
         format!("{name}: set\n{statements}")
     } else {
@@ -237,10 +229,10 @@ fn summary(row: &WalSetupRow<'_>, args: &Args) -> String {
         + &match row.state {
             WalSetupState::NeedsSettings => format!(
                 "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
-             that this command uses; `lifeboat wal setup --apply` does both\n"
+             that this command uses; `lifeboat wal setup {name} --apply` does both\n"
             ),
             WalSetupState::NeedsRestart => {
-                format!("{name}: restart the server, and run `lifeboat wal setup` again\n")
+                format!("{name}: restart the server, and run `lifeboat wal setup {name}` again\n")
             }
             WalSetupState::Standby => {
                 format!("{name}: the server is a standby; run this again once it is promoted\n")

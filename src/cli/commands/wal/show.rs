@@ -1,5 +1,6 @@
 //! `lifeboat wal show`: lists the transactions of MySQL or MariaDB around a time.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use config::values::parse_duration;
@@ -8,6 +9,7 @@ use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening;
 use context::safeguards::{self, TrustedArg};
 use context::selection::own_hosts;
+use database::name::{DatabaseName, resolve};
 use engine::base::period;
 use engine::base::role::Role;
 use engine::base::time::{Clock as _, Timestamp};
@@ -103,38 +105,23 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(CommandOutcome::Done)
 }
 
-/// The newest dump of the database `name`. This machine's own are preferred.
+/// The newest dump of the database `name`.
 fn choose_dump<'d>(
     dumps: &'d [BinlogDump<'d>],
     name: Option<&str>,
     context: &Context,
 ) -> Result<&'d BinlogDump<'d>, Failure> {
-    let title = |dump: &BinlogDump<'_>| {
-        format!(
-            "{}/{}/{}",
-            dump.snapshot.host,
-            dump.snapshot.job.as_deref().unwrap_or_default(),
-            dump.attachment.name
-        )
-    };
-    let mut newest: Vec<&BinlogDump<'_>> = Vec::new();
-    for dump in dumps.iter().rev() {
-        newest.extend(newest.iter().all(|known| known.stream != dump.stream).then_some(dump));
-    }
-    let available = Vec::from_iter(newest.iter().map(|dump| title(dump))).join(", ");
-    newest.retain(|dump| name.is_none_or(|name| format!("/{}", title(dump)).ends_with(&format!("/{name}"))));
-    let hosts = own_hosts(context)?;
-    if newest.iter().any(|dump| hosts.contains(&dump.snapshot.host)) {
-        newest.retain(|dump| hosts.contains(&dump.snapshot.host));
-    }
-    match newest[..] {
-        [only] => Ok(only),
-        _ if dumps.is_empty() => {
-            Err(Failure::usage("no dump of MySQL or MariaDB here has an archived binary log")
-                .hint("see `lifeboat man binary-log`; PostgreSQL's WAL has no statements to show"))
+    let name_of = |dump: &BinlogDump<'_>| DatabaseName::of(dump.snapshot, dump.attachment);
+    let meant = resolve(name, dumps.iter().map(name_of), &own_hosts(context)?)?;
+    dumps.iter().rfind(|dump| Some(name_of(dump)) == meant).ok_or_else(|| {
+        let available = BTreeSet::from_iter(dumps.iter().map(|dump| name_of(dump).in_full()));
+        if available.is_empty() {
+            return Failure::usage("no dump of MySQL or MariaDB here has an archived binary log")
+                .hint("see `lifeboat man binary-log`; PostgreSQL's WAL has no statements to show");
         }
-        _ => Err(Failure::usage(format!("name one of these databases: {}", escape::text(&available)))),
-    }
+        let available = Vec::from_iter(available).join(", ");
+        Failure::usage(format!("name one of these databases: {}", escape::text(&available)))
+    })
 }
 
 fn table(transactions: &[LoggedTransaction]) -> TextTable {

@@ -68,7 +68,7 @@ impl BaseBackupWriter<'_> {
         }
         for problem in problems {
             self.sink.report_omission(&format!(
-                "database {}: {problem}, so changes after this backup may not be recoverable; run `lifeboat wal setup --apply`",
+                "database {0}: {problem}, so changes after this backup may not be recoverable; run `lifeboat wal setup {0} --apply`",
                 self.source.spec.name
             ));
         }

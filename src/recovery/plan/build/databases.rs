@@ -11,6 +11,7 @@ use database::driver::ServerDefaults;
 use database::engines;
 use database::load::actions;
 use database::manifest::{self, DumpManifest};
+use database::name::{self, DatabaseName};
 use database::resident::ResidentServer;
 use database::restore::LoadTarget;
 use database::throwaway::ThrowawayServer;
@@ -22,6 +23,7 @@ use engine::browse::cat::cat;
 use engine::browse::path::SnapPath;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use engine::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
 use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::meta::owners::OwnerCache;
 
@@ -30,11 +32,40 @@ use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{BuildContext, cluster};
 use crate::plan::environment;
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{PlanFailurePolicy, TargetKind};
+use crate::plan::file::model::{ComponentSpec, PlanFailurePolicy, TargetKind};
 use crate::plan::files::new_browse_context;
 use crate::plan::load::DumpLoader;
 
+const KIND: &str = "databases";
 const REPLACE: &str = "replace";
+
+/// The snapshot name `spec`, with the job that `component` names in `only`, if it does.
+pub(super) fn narrowed_snapshot(component: &ComponentSpec, spec: &str) -> Option<String> {
+    let typed = component.only.iter().find(|typed| component.kind == KIND && typed.contains('/'))?;
+    Some(name::narrow(&spec.parse().ok()?, typed).ok()?.0.to_string())
+}
+
+/// Fails if the snapshot name `spec` leaves open which job's databases `component` means. Without `only`, that
+/// matters only if it replaces them.
+pub(super) fn refuse_ambiguous(
+    context: &BuildContext<'_>,
+    (title, component): (&str, &ComponentSpec),
+    spec: &str,
+) -> Result<(), PlanError> {
+    let mut names = Vec::from_iter(component.only.iter().map(|typed| Some(typed.as_str())));
+    if names.is_empty() && component.method.as_deref() == Some(REPLACE) {
+        names.push(None);
+    }
+    let snapshot = spec.parse::<SnapshotName>().ok().filter(|_| component.kind == KIND && !names.is_empty());
+    let Some(snapshot) = snapshot else { return Ok(()) };
+    let known = name::dumped(context.indexed.repository(), &snapshot, &SnapshotFilter::default(), context.now)?;
+    // Only a plan for the running system prefers this host's snapshots.
+    let own_hosts = if context.file.target.kind == TargetKind::RunningSystem { context.own_hosts } else { &[] };
+    names.into_iter().try_for_each(|typed| {
+        let resolved = name::resolve_job(typed, known.clone(), own_hosts);
+        resolved.map(drop).map_err(|error| PlanError::Component { component: title.to_owned(), why: format!("{error} in `only`") })
+    })
+}
 
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
 pub(crate) fn steps(
@@ -47,13 +78,14 @@ pub(crate) fn steps(
     let (replace, resumes) = (component.method.as_deref() == Some(REPLACE), component.resumes);
     let dumps: Vec<&Attachment> =
         snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
-    if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
+    let fits = |dump: &Attachment, typed: &str| DatabaseName::of(snapshot, dump).fits(typed);
+    if let Some(missing) = component.only.iter().find(|name| !dumps.iter().any(|dump| fits(dump, name))) {
         let available = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
         return Err(
             component_context.error(format!("the snapshot has no dump {missing:?}; it has {available}"))
         );
     }
-    let is_selected = |dump: &&&Attachment| component.selects(|name| name == dump.name);
+    let is_selected = |dump: &&&Attachment| component.selects(|name| fits(dump, name));
     cluster::check_base_backup_keys(component_context, dumps.iter().filter(is_selected).copied())?;
     let mut steps = Vec::new();
     for dump in dumps.iter().filter(is_selected) {

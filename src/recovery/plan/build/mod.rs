@@ -237,15 +237,17 @@ fn add_sandbox_steps(
 
 /// The snapshot name that the plan file gives for `component`.
 fn spec_of(file: &PlanFile, component: &ComponentSpec) -> String {
-    component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into())
+    let spec = component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into());
+    databases::narrowed_snapshot(component, &spec).unwrap_or(spec)
 }
 
 /// Resolves every snapshot name in the plan file. The result is keyed by those names.
 fn resolve_snapshots(context: &BuildContext<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
     let reading = files::new_browse_context(context.indexed, context.interrupt);
     let mut snapshots = BTreeMap::new();
-    for component in context.file.component.values() {
+    for (title, component) in &context.file.component {
         let spec = spec_of(context.file, component);
+        databases::refuse_ambiguous(context, (title, component), &spec)?;
         if let Entry::Vacant(slot) = snapshots.entry(spec) {
             let name = SnapshotName::from_str(slot.key())
                 .map_err(|why| SnapshotError::InvalidTime { spec: slot.key().clone(), why })?;

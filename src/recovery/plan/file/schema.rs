@@ -277,7 +277,7 @@ const SELECTION: &[SchemaField] = &[
 ];
 
 const DATABASES: &[SchemaField] = &[
-    field("only", ValueKind::Texts, "Only these dumps (default: all)."),
+    field("only", ValueKind::Texts, "Only these dumps, as NAME or JOB/NAME (default: all)."),
     field("exclude", ValueKind::Texts, "Names of dumps to exclude."),
     field(
         "method",

@@ -7,6 +7,7 @@ use database::mysql::binlog::replay_server::find_programs;
 use database::mysql::binlog::server::BinlogSource;
 use engine::base::role::Role;
 use engine::repo::wal::binlog::push::BinlogServer as _;
+use engine::text::escape;
 use operations::backup::binlog::ArchivedDatabase;
 use operations::backup::databases;
 use operations::wal_archiver::failed;
@@ -26,17 +27,18 @@ pub(super) fn set_up<'a>(
     let statements: Vec<String> = options.iter().flat_map(|text| text.lines()).map(str::to_owned).collect();
     let listed: String = statements.iter().map(|line| format!("  {line}\n")).collect();
     let row = |state, segment| WalSetupRow { job: database.job_name, name, state, statements, segment };
+    let name = escape::shell(&format!("{}/{name}", database.job_name));
     if let Some(options) = options {
         // That fails, and records that the log is interrupted.
         let _ = database.archive(&repository, context);
         if !applies {
             let text = format!(
-                "{name}: the server does not log every change. It needs\n{listed}`lifeboat wal setup --apply` sets that\n"
+                "{name}: the server does not log every change. It needs\n{listed}`lifeboat wal setup {name} --apply` sets that\n"
             );
             return Ok((text, row(WalSetupState::NeedsSettings, None)));
         }
         let by_hand = format!(
-            "give the server these options, restart it, and run `lifeboat wal setup` again:\n{listed}"
+            "give the server these options, restart it, and run `lifeboat wal setup {name}` again:\n{listed}"
         );
         let path =
             server.install_options(&options).map_err(|error| failed(error).hint(by_hand.trim_end()))?;
@@ -47,7 +49,7 @@ pub(super) fn set_up<'a>(
             ));
         }
         let text = format!(
-            "{name}: wrote to {path}\n{listed}{name}: restart the server, and run `lifeboat wal setup` again\n"
+            "{name}: wrote to {path}\n{listed}{name}: restart the server, and run `lifeboat wal setup {name}` again\n"
         );
         return Ok((text, row(WalSetupState::NeedsRestart, None)));
     }
