@@ -42,6 +42,10 @@ pub trait DatabaseDriver: Sync {
     fn query_command(&self, _query: &SqlQuery<'_>) -> Option<CommandLine> {
         None
     }
+    /// Whether `dump` is known to lack tables or rows of its databases, because its job leaves them out.
+    fn leaves_out_data(&self, _dump: &Attachment) -> bool {
+        false
+    }
     /// What is likely to be wrong with a dump whose load has failed with `message`.
     fn diagnose(&self, _message: &str) -> Option<String> {
         None

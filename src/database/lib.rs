@@ -24,6 +24,7 @@ pub mod load;
 pub mod manifest;
 pub mod mysql;
 pub mod name;
+pub mod origin;
 pub mod postgres;
 pub mod redis;
 pub mod resident;

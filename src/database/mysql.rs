@@ -31,6 +31,7 @@ mod in_database;
 mod load;
 mod locked;
 mod needed_users;
+mod origin;
 mod parallel_load;
 mod privileges;
 mod replay_facts;
@@ -44,6 +45,7 @@ mod system_zone;
 mod table;
 mod tables;
 mod trial;
+mod unsaved;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,6 +66,7 @@ use crate::mysql::script::unescape;
 use crate::mysql::session::MysqlSession;
 use crate::mysql::split::{DumpMetadata, DumpSplitter};
 pub(crate) use crate::mysql::table::quoted;
+use crate::origin::RUN_KEY;
 use crate::spec::{ServerConnection, file_name};
 
 /// Counts MySQL's tables in the current database, excluding the marker table created by a load.
@@ -273,7 +276,11 @@ impl DumpSource {
             "the history of these tables cannot be loaded, so only their current rows are dumped";
         caveats::record(attachment, sink, description, &qualified_names(|its| &its.missing_history));
         hazards::report_name_collisions(schemas, &metadata_by_database, sink);
-        hazards::record_ignored(schemas, &metadata_by_database, attachment);
+        let options = JobOptions::of(&self.spec.server.options);
+        hazards::record_ignored(schemas, &metadata_by_database, &options, attachment);
+        for (name, metadata) in &metadata_by_database {
+            metadata.unsaved.record_in(attachment, name, options.tables_after("ignore-table-data", name));
+        }
         attachment.position = parse_position(&preamble, &splitter.tail);
         match schemas.iter().find(|schema| !metadata_by_database.contains_key(&schema.name)) {
             Some(schema) => {
@@ -364,10 +371,12 @@ impl DumpSource {
             );
         }
         if has_users {
-            let id = self.query_rows(client, needed_users::server_id_query(environment.is_mariadb()));
+            let id = self.query_rows(client, origin::server_id_query(environment.is_mariadb()));
             attachment
                 .details
-                .extend(id.ok().map(|rows| (needed_users::SERVER_ID_KEY.to_owned(), rows.concat().concat())));
+                .extend(id.ok().map(|rows| (origin::SERVER_ID_KEY.to_owned(), rows.concat().concat())));
+            let run = self.query_rows(client, origin::RUN_QUERY).ok().and_then(origin::parse_run);
+            attachment.details.extend(run.and_then(|run| Some((RUN_KEY.to_owned(), serde_json::to_string(&run).ok()?))));
             self.dump_users(&environment, attachment, sink).map_err(|error| {
                 let hint =
                     "dumping users needs an account that can read them; set `globals = false` to skip them";

@@ -36,6 +36,7 @@ use serde::Deserialize;
 use crate::caveats;
 use crate::client::{DumpSource, attached_file, io_context};
 use crate::manifest::{DatabaseEntry, DumpManifest, TABLESPACE_DIRS_KEY};
+use crate::origin::RUN_KEY;
 use crate::postgres::daemon::{CLUSTER_FACTS, LOAD_SETTINGS};
 use crate::postgres::records::PgCaveats;
 use crate::postgres::roles::PgGlobals;
@@ -61,6 +62,12 @@ const SYSTEM_DATABASES: [&str; 9] = [
     "_aiven",
     "_dodb",
 ];
+/// Prints the server's `origin::ServerRun`. A later timeline means that it was a standby, or recovered from a backup.
+const RUN_QUERY: &str = "SELECT json_build_object('now', extract(epoch FROM now())::bigint, 'started', started::bigint, \
+    'place', started::text, 'position', json_build_array(txid_snapshot_xmax(txid_current_snapshot()), lsn), 'log_position', lsn, \
+    'is_replica', CASE WHEN pg_is_in_recovery() THEN true ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) <> '00000001' END) \
+    FROM (SELECT extract(epoch FROM pg_postmaster_start_time()), (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+    ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint) AS its(started, lsn)";
 /// Maximum number of attempts at a dump, which restarts if tables are truncated as it begins.
 const ATTEMPTS_MAX: usize = 8;
 
@@ -81,6 +88,9 @@ struct PgServerInfo {
     /// The directories of tablespaces, one on each line.
     spaces: Option<String>,
     databases: Vec<PgDatabase>,
+    /// The result of [`RUN_QUERY`], if the server answers it.
+    #[serde(skip)]
+    run: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -135,6 +145,7 @@ impl DumpSource {
              'is_open', datallowconn AND datconnlimit <> -2) ORDER BY datname) FROM pg_database))::text",
         );
         let output = result.map_err(|error| self.with_hint(error))?;
+        let run = session.try_query(RUN_QUERY)?;
         session.close()?;
         let cluster: PgServerInfo = serde_json::from_str(&output)
             .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))?;
@@ -144,7 +155,7 @@ impl DumpSource {
                 "there is no database {name:?}; the server has {}",
                 available.join(", ")
             ))),
-            None => Ok(cluster),
+            None => Ok(PgServerInfo { run, ..cluster }),
         }
     }
 
@@ -364,6 +375,7 @@ impl DumpSource {
         let cluster = self.server_info()?;
         attachment.version = Some(cluster.version);
         attachment.details.insert("system_identifier".into(), cluster.system);
+        attachment.details.extend(cluster.run.map(|run| (RUN_KEY.to_owned(), run)));
         attachment.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
         let facts =
             CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(TABLESPACE_DIRS_KEY, cluster.spaces)]);
@@ -401,13 +413,15 @@ impl DumpSource {
                 snapshots.push(self.export_snapshot(name)?);
             }
             for mut exported in snapshots {
+                let options = &self.spec.server.options;
+                records::record_unread_rows((&mut exported.session, &exported.database), options, attachment)?;
                 let dumped = self.dump_database(&mut exported, sink);
                 databases
                     .push(dumped.map_err(|error| self.with_missing_privileges(&exported.database, error))?);
                 attachment.details.insert(format!("lsn {}", exported.database), exported.position.clone());
                 positions.push(exported.position.clone());
                 let ExportedSnapshot { mut session, database, .. } = exported;
-                let collected = caveats.collect(&mut session, &self.spec.server.options);
+                let collected = caveats.collect(&mut session, options);
                 if let Err(error) =
                     collected.and_then(|()| session.query("COMMIT")).and_then(|_| session.close())
                 {

@@ -20,6 +20,7 @@ use machine::programs::PATH;
 use machine::script;
 
 use crate::manifest::{DatabaseEntry, DumpManifest};
+use crate::origin::RUN_KEY;
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_NAME_MAX_BYTES: usize = 44;
@@ -265,7 +266,8 @@ impl LoadPlanner<'_> {
     /// The dump's own server, whose id is in the detail `name`.
     pub(crate) fn origin(&self, name: &str) -> DumpOrigin {
         let is_assumed = !self.target.is_temporary_server && (self.connects_as_job() || self.target.replace);
-        DumpOrigin { id: self.attachment.details.get(name).cloned(), is_assumed }
+        let [id, run] = [name, RUN_KEY].map(|key| self.attachment.details.get(key).cloned());
+        DumpOrigin { id, is_assumed, run, is_whole: !self.is_selection() }
     }
 
     /// Whether several connections share the rows of `file`.

@@ -34,7 +34,7 @@ pub use self::disks::{
 };
 pub(crate) use self::disks::{disk_placeholder, partition_placeholder};
 use crate::action::checksums::{DataFormat, DatabaseChecksums};
-use crate::action::dump_filter::DumpFilter;
+use crate::action::dump_filter::{DumpFilter, DumpOrigin};
 use crate::action::recovery::ClusterRecovery;
 use crate::action::replay::{BinlogReplay, ReplayDestination};
 use crate::action::task::{DumpTask, LoadTask};
@@ -79,6 +79,9 @@ pub struct PlanAction {
     /// The checksums that the backup read from the server, to compare with a command whose output is `StdoutHandling::Dumped`.
     #[serde(default, skip_serializing_if = "DatabaseChecksums::is_empty")]
     pub recorded: DatabaseChecksums,
+    /// The dump's server, to compare with a command whose output is `StdoutHandling::Server`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Box<DumpOrigin>>,
     /// True if known errors of a load and differences from its dump are reported, but do not fail the action.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_errors: bool,
@@ -170,6 +173,7 @@ impl PlanAction {
             rows: None,
             reaches: None,
             recorded: DatabaseChecksums::default(),
+            origin: None,
             accepts_errors: false,
             repeatable: true,
             overwrites: None,
@@ -382,6 +386,8 @@ pub enum StdoutHandling {
     SharedQueries,
     /// The accounts that the chosen databases need, passed to a later command's `through` filter.
     Accounts,
+    /// What the server says about itself. If it is the dump's own, the later commands get `IS_OWN_SERVER=1`.
+    Server,
     /// The path of a SQLite file that the command could not check, if any. The built-in SQLite checks it instead.
     UncheckedSqlite,
 }
@@ -528,6 +534,7 @@ impl CommandLine {
                 format!("{} > (checksums of the dump)", words.join(" "))
             }
             StdoutHandling::Accounts => format!("{} > (required accounts)", words.join(" ")),
+            StdoutHandling::Server => format!("{} > (IS_OWN_SERVER for the next commands)", words.join(" ")),
             StdoutHandling::Loaded(_) => format!("{} > (checksums of the loaded data)", words.join(" ")),
         };
         let line = self.through.iter().fold(line, |line, through| format!("({}) | {line}", through.title()));

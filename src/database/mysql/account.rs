@@ -93,6 +93,7 @@ pub(crate) struct GrantStatement<'a> {
     pub database: Option<String>,
     /// A table or a routine.
     pub object: Option<String>,
+    pub is_on_routine: bool,
     pub account: MysqlAccount,
 }
 
@@ -103,13 +104,13 @@ impl<'a> GrantStatement<'a> {
         rest.match_indices(" ON ").find_map(|(at, word)| {
             let kinds = ["FUNCTION ", "PROCEDURE ", "PACKAGE BODY ", "PACKAGE "];
             let target = &rest[at + word.len()..];
-            let target = kinds.iter().find_map(|kind| target.strip_prefix(kind)).unwrap_or(target);
-            let (database, remainder) = parse_name_or_wildcard(target)?;
+            let routine = kinds.iter().find_map(|kind| target.strip_prefix(kind));
+            let (database, remainder) = parse_name_or_wildcard(routine.unwrap_or(target))?;
             let (object, remainder) = parse_name_or_wildcard(remainder.strip_prefix('.')?)?;
             let (account, _) = MysqlAccount::parse_prefix(
                 remainder.strip_prefix(" TO ").or_else(|| remainder.strip_prefix(" FROM "))?,
             )?;
-            Some(Self { privileges: &rest[..at], database, object, account })
+            Some(Self { privileges: &rest[..at], database, object, is_on_routine: routine.is_some(), account })
         })
     }
 

@@ -11,6 +11,15 @@ pub(crate) fn name_equals(column: &str, name: &str) -> String {
     )
 }
 
+/// Like [`name_equals`], for any of `names`.
+pub(crate) fn name_among(column: &str, names: &[String]) -> String {
+    if names.is_empty() {
+        return "FALSE".into();
+    }
+    let names = Vec::from_iter(names.iter().map(|name| literal(name))).join(", ");
+    format!("({column} IN ({names}) AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) IN ({names})))")
+}
+
 /// An SQL expression that quotes the value of `column` as an identifier.
 pub(crate) fn quote_identifier_sql(column: &str) -> String {
     format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")

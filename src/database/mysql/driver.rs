@@ -10,6 +10,8 @@ use crate::driver::{
 };
 use crate::mysql::MYSQL_TABLE_COUNT_QUERY;
 use crate::mysql::daemon::MysqlDriver;
+use crate::mysql::hazards::has_ignored_tables;
+use crate::mysql::unsaved::has_all_rows;
 use crate::restore::{LoadPlanner, LoadRequestError};
 
 impl DatabaseDriver for MysqlDriver {
@@ -73,6 +75,10 @@ impl DatabaseDriver for MysqlDriver {
         argv.extend(query.port.filter(|_| !query.is_temporary_server).map(|port| format!("--port={port}")));
         argv.extend(query.database.map(str::to_owned));
         Some(CommandLine::new(argv))
+    }
+
+    fn leaves_out_data(&self, dump: &Attachment) -> bool {
+        has_ignored_tables(dump) || has_all_rows(dump) == Some(false)
     }
 
     fn diagnose(&self, message: &str) -> Option<String> {

@@ -18,7 +18,7 @@ use crate::mysql::collations::{CollationMap, UNKNOWN_COLLATION, probe_statement}
 use crate::mysql::compare::{CompareResult, compare};
 use crate::mysql::in_database::InDatabaseLoad;
 use crate::mysql::trial::MISSING_OBJECT_ERRORS;
-use crate::mysql::{definers, grants, needed_users, parallel_load, stored_programs, tables, trial};
+use crate::mysql::{definers, grants, needed_users, origin, parallel_load, stored_programs, tables, trial, unsaved};
 
 /// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
 /// have printed as `StdoutHandling::Accounts`.
@@ -70,14 +70,15 @@ pub fn run(
                     .join(&b'\n');
             Ok(CommandOutput { stdout, ..report(Ok(Ok(())), started, interrupt) })
         }
-        DumpFilter::NeededUsers { scopes, origin } => {
-            let users = read_all()?;
-            with_remarks(needed_users::restore(
-                &String::from_utf8_lossy(&users),
-                (scopes, accounts),
-                origin,
-                clients,
-            ))
+        DumpFilter::UnsavedRows(staging) => with_remarks(unsaved::guard(dump, staging, clients)),
+        DumpFilter::MarkNewServer(own) => {
+            read_all()?;
+            to_output(origin::mark_if_new(own, clients).map(Ok))
+        }
+        DumpFilter::NeededUsers { scopes, origin: own, without, is_last } => {
+            let restored = needed_users::restore((&read_all()?, without), (scopes, accounts), own, clients);
+            let unmarked = if *is_last && restored.is_ok() { origin::unmark(own, clients) } else { Ok(()) };
+            with_remarks(unmarked.and(restored))
         }
         DumpFilter::NeededRoles => to_output(Err(io::Error::other("only PostgreSQL has a roles file"))),
         DumpFilter::Programs(scope) => {

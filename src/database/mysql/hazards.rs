@@ -7,6 +7,7 @@ use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeE
 
 use crate::caveats;
 use crate::client::DumpSource;
+use crate::mysql::connection::JobOptions;
 use crate::mysql::schema::MysqlSchema;
 use crate::mysql::split::DumpMetadata;
 use crate::mysql::table::{is_indirect, quoted};
@@ -54,16 +55,24 @@ const IGNORED_KEY_PREFIX: &str = "ignored in ";
 pub(super) fn record_ignored(
     schemas: &[MysqlSchema],
     dumped: &BTreeMap<String, DumpMetadata>,
+    options: &JobOptions,
     attachment: &mut Attachment,
 ) {
     for (schema, dumped) in schemas.iter().filter_map(|schema| Some((schema, dumped.get(&schema.name)?))) {
-        let tables = schema.tables.iter().chain(&schema.ignored).map(String::as_str);
+        // A table that the options name may be created only later.
+        let mut later = options.tables_after("ignore-table", &schema.name);
+        later.retain(|name| !schema.ignored.contains(name) && schema.excluded().all(|other| other != name));
+        let tables = schema.tables.iter().chain(&schema.ignored).chain(&later).map(String::as_str);
         let missing: Vec<&str> = tables.filter(|table| !dumped.rows.contains_key(*table)).collect();
         attachment.details.extend(
             (!missing.is_empty())
                 .then(|| (format!("{IGNORED_KEY_PREFIX}{}", schema.name), missing.join("\n"))),
         );
     }
+}
+
+pub(crate) fn has_ignored_tables(dump: &Attachment) -> bool {
+    dump.details.keys().any(|key| key.starts_with(IGNORED_KEY_PREFIX))
 }
 
 /// The tables of `database` that its backup has not dumped.

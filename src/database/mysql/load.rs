@@ -23,12 +23,13 @@ use machine::action::task::{EXIT_STATUS_VARIABLES, FailureCause, LoadTask};
 use machine::action::{CommandLine, ConditionalBranch, DoneCheck, PlanAction, StdinSource};
 use machine::script;
 
-use crate::mysql::catalogue::{name_equals, quote_identifier_sql};
+use crate::mysql::catalogue::{name_among, name_equals, quote_identifier_sql};
 use crate::mysql::dependent_views;
 use crate::mysql::hazards::omitted_tables;
 use crate::mysql::privileges::was_hidden;
 use crate::mysql::staging::StagedNames as _;
 use crate::mysql::staging::{LOADED_MARKER, PLACED_MARKER, TEMPORARY_PATTERN};
+use crate::mysql::unsaved::{has_all_rows, tables_without_rows};
 use crate::mysql::{literal, quoted};
 use crate::restore::{LoadPlanner, LoadRequestError, StagingNames};
 
@@ -110,14 +111,12 @@ impl LoadPlanner<'_> {
             finalize_actions.into_iter().map(|place| PlanAction { after: load_ids.clone(), ..place }),
         );
         // Grants run twice: views need their definers' privileges, and routine grants need the routines.
-        let users = self.files("globals").next().and_then(|file| self.mysql_users(file, &stages));
-        let grant = |task: LoadTask, title: &str, actions: &[PlanAction]| {
-            let make_action = |users: &Vec<CommandLine>| {
-                self.action(task, title.into(), &[LoadTask::Preflight], users.clone())
-            };
-            users.as_ref().map(|users| PlanAction { after: ids(actions), ..make_action(users) })
-        };
         let is_whole = self.target.tables.is_empty();
+        let has_routines = is_whole && self.files("programs").next().is_some();
+        let grant = |task: LoadTask, title: &str, actions: &[PlanAction]| {
+            let commands = self.mysql_users(&stages, task == LoadTask::Grants || !has_routines)?;
+            Some(PlanAction { after: ids(actions), ..self.action(task, title.into(), &[LoadTask::Preflight], commands) })
+        };
         let title = if is_whole {
             "create users, and grant their privileges"
         } else {
@@ -128,7 +127,7 @@ impl LoadPlanner<'_> {
         for stage in &stages {
             actions.push(PlanAction { after: ids(&actions), ..self.mysql_programs(stage) });
         }
-        if is_whole && self.files("programs").next().is_some() {
+        if has_routines {
             actions.extend(grant(LoadTask::Grants, "grant privileges on routines", &actions));
         }
         Ok(actions)
@@ -161,7 +160,13 @@ impl LoadPlanner<'_> {
             is_within: is_in_database,
             jobs,
             omitted: omitted_tables(self.attachment, &stage.source).map(str::to_owned).collect(),
+            kept: self.kept_tables(stage),
         }
+    }
+
+    /// The tables that a replacement leaves as they are, because the dump has none of their rows.
+    fn kept_tables(&self, stage: &StagingNames) -> Vec<String> {
+        if self.target.replace { tables_without_rows(self.attachment, &stage.source) } else { Vec::new() }
     }
 
     /// The alternative commands for an account that may rename tables in the final database, but not in the temporary
@@ -216,17 +221,16 @@ impl LoadPlanner<'_> {
         has_table_condition(&stage.name, &self.chosen_condition("table_name"))
     }
 
-    /// A condition that `column` names a live table that is replaced. A table that was not dumped is kept, because
-    /// it may be the only copy.
+    /// A condition that `column` names a live table that is replaced. A table that was not dumped, or whose rows were not, is
+    /// kept, because it may be the only copy.
     fn replaced_condition(&self, stage: &StagingNames, column: &str) -> String {
-        let kept = omitted_tables(self.attachment, &stage.source);
-        kept.fold(self.chosen_condition(column), |so_far, table| {
-            format!("{so_far} AND NOT {}", name_equals(column, table))
-        })
+        let mut kept = self.kept_tables(stage);
+        kept.extend(omitted_tables(self.attachment, &stage.source).map(str::to_owned));
+        format!("{} AND NOT {}", self.chosen_condition(column), name_among(column, &kept))
     }
 
     /// Fails if a database that must not be replaced has tables, unless an earlier attempt has moved them
-    /// there.
+    /// there; or if a replacement would lose rows that the job does not save.
     fn mysql_preflight(&self, stages: &[StagingNames]) -> PlanAction {
         let inspect = |stage: &StagingNames| {
             let name = literal(&stage.name);
@@ -254,7 +258,20 @@ impl LoadPlanner<'_> {
             None,
             StdinSource::Text(queries),
         );
-        self.action(LoadTask::Preflight, "inspect the server".into(), &[], vec![inspect])
+        let mut commands = vec![inspect];
+        for stage in stages.iter().filter(|_| self.target.replace && has_all_rows(self.attachment) != Some(true)) {
+            // A database that only the log creates has no file in the snapshot.
+            let files = self.files("dump").filter(|file| file.subject == stage.source && file.bytes > 0);
+            commands.extend(files.map(|file| self.on_stored(file, DumpFilter::UnsavedRows(self.staging(stage, false)))));
+        }
+        commands.extend(self.mysql_mark_new_server(stages));
+        self.action(LoadTask::Preflight, "inspect the server".into(), &[], commands)
+    }
+
+    /// Like `filtered_client`, with `file` as the snapshot has it, even if a replay makes a new dump.
+    fn on_stored(&self, file: &AttachedFile, filter: DumpFilter) -> CommandLine {
+        let stdin = StdinSource::Entry(format!("{}/{}", self.attachment.path, file.path));
+        CommandLine { stdin, ..self.filtered_client(file, filter) }
     }
 
     /// Prints 1 if the server has the database `name`.

@@ -1,8 +1,10 @@
-//! Restores, from a dump of users, only what some of the dump's databases need.
+//! Restores the accounts of a dump: all of them, or what some of its databases need.
 //!
-//! They need their definers, the accounts with grants on them, and whoever holds such a role. Another server gets those as
-//! the backup has them. The dump's own server may have dropped them on purpose: it gets only the definers, locked and
-//! without their passwords. An existing account gets its grants on the databases, and a role only if that is new.
+//! Databases need their definers, the accounts with grants on them, and whoever holds such a role. Another server gets those
+//! as the backup has them; an existing account there gets its grants on the databases, and a role only if that is new.
+//!
+//! The dump's own server may have dropped and revoked them on purpose, however much is restored. It gets only the definers,
+//! locked and without their passwords, and the grants on routines, which a server forgets when a routine is replaced.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,10 +13,8 @@ use machine::action::dump_filter::{DumpOrigin, LoadScope};
 
 use crate::mysql::account::{GrantStatement, MysqlAccount, create_locked_sql, created_account};
 use crate::mysql::clients::ClientRunner;
+use crate::mysql::origin::is_own_server;
 use crate::mysql::{grants, quoted};
-
-/// The detail of a dump with the result of [`server_id_query`].
-pub(crate) const SERVER_ID_KEY: &str = "server_id";
 
 /// What a definer may use of its global privileges inside one database.
 const DATABASE_PRIVILEGES: [&str; 15] = [
@@ -35,31 +35,25 @@ const DATABASE_PRIVILEGES: [&str; 15] = [
     "UPDATE",
 ];
 
-/// The query for an id that lasts as long as the data directory. MariaDB has no id, but knows when its tables were
-/// made.
-pub(crate) fn server_id_query(is_mariadb: bool) -> &'static str {
-    if is_mariadb {
-        "SELECT UNIX_TIMESTAMP(MIN(create_time)) FROM information_schema.tables WHERE table_schema = 'mysql' AND engine <> 'CSV'"
-    } else {
-        "SELECT @@server_uuid"
-    }
-}
-
 /// Restores the accounts in `dump` that `scopes` need, and returns remarks. `definers` has a `DEFINER=…` clause in each line.
+/// Another server gets all of a whole dump, `without` the grants that contain one of these strings.
 pub(crate) fn restore(
-    dump: &str,
+    (dump, without): (&[u8], &[String]),
     (scopes, definers): (&[LoadScope], &str),
     origin: &DumpOrigin,
     clients: ClientRunner<'_>,
 ) -> io::Result<Vec<String>> {
+    let is_own_server = is_own_server(origin, clients)?;
+    if origin.is_whole && !is_own_server {
+        return grants::apply_grants(dump, without, clients);
+    }
+    let dump = &*String::from_utf8_lossy(dump);
     let definer = |clause: &str| Some(MysqlAccount::parse_prefix(clause.split_once('=')?.1.trim_start())?.0);
     let selection =
         AccountSelection { dump, scopes, definers: definers.lines().filter_map(definer).collect() };
-    if selection.needed().is_empty() {
+    if selection.needed().is_empty() && !origin.is_whole {
         return Ok(Vec::new());
     }
-    let id = clients.query(server_id_query(clients.is_mariadb()?))?.concat().concat();
-    let is_own_server = origin.id.as_ref().map_or(origin.is_assumed, |own| *own == id);
     let Ok(existing) = accounts(clients) else { return Ok(vec![grants::CANNOT_CREATE_USERS_REMARK.into()]) };
     let sql = selection.statements(&existing, is_own_server);
     let mut remarks = grants::apply_grants(sql.join("\n").as_bytes(), &[], clients)?;
@@ -83,7 +77,8 @@ pub(crate) fn restore(
              name; their stored programs may not run",
             shadowing.collect(),
         );
-        let grantees = selection.grantees();
+        let mut grantees = selection.grantees();
+        grantees.extend(dump.lines().filter(|_| origin.is_whole).filter_map(created_account));
         remark(
             "these accounts were dropped since the backup, and stay dropped",
             grantees.difference(&current_accounts).collect(),
@@ -176,7 +171,8 @@ impl AccountSelection<'_> {
             if let Some(grant) = GrantStatement::parse(line).filter(|grant| will_exist(&grant.account)) {
                 let is_revoke = line.starts_with("REVOKE ");
                 let is_broad = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
-                if self.is_on_chosen(&grant) && !is_revoke
+                let may_be_lost = !is_own_server || grant.is_on_routine || new_accounts.contains(&grant.account);
+                if self.is_on_chosen(&grant) && !is_revoke && may_be_lost
                     || is_broad && new_accounts.contains(&grant.account) && !is_own_server
                 {
                     sql.push(line.to_owned());
@@ -286,11 +282,7 @@ GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;
             "{sql:?}"
         );
         assert!(sql[0].contains("ACCOUNT LOCK"));
-        let grants = [
-            r"GRANT SELECT ON `my\_shop`.* TO `dba`@`localhost`;",
-            r"GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;",
-        ];
-        assert_eq!(sql[1..], grants);
+        assert_eq!(sql[1..], [r"GRANT SELECT ON `my\_shop`.* TO `dba`@`localhost`;"]);
     }
 
     #[test]
@@ -299,9 +291,9 @@ GRANT ALL PRIVILEGES ON `my\_shop`.* TO `rw`;
     }
 
     #[test]
-    fn a_grant_on_a_table_is_made_only_to_an_account_that_is_there() {
-        assert_eq!(statements(&["t"], "`dba`@`localhost`, `rw`", true), [""; 0]);
-        let with_reader = statements(&["t"], "`dba`@`localhost`, `ro`@`localhost`", true);
-        assert_eq!(with_reader, [DUMP.lines().nth(11).unwrap()]);
+    fn a_grant_on_a_table_is_repeated_only_on_another_server() {
+        let present = "`dba`@`localhost`, `ro`@`localhost`";
+        assert_eq!(statements(&["t"], present, true), [""; 0]);
+        assert_eq!(statements(&["t"], present, false), [DUMP.lines().nth(11).unwrap()]);
     }
 }

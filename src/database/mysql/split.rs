@@ -13,6 +13,7 @@ use std::io::{self, BufRead as _, BufReader, Read};
 
 use crate::mysql::script::{HISTORY_PREFIX, correct_line, read_table_definition};
 use crate::mysql::table::{TableDefinition, parse_identifier, quoted};
+use crate::mysql::unsaved::UnsavedRows;
 
 /// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
 const PIECE_MAX_BYTES: u64 = 1 << 20;
@@ -35,6 +36,7 @@ pub struct DumpMetadata {
     /// Statements that set sequence-based column defaults. Such a default names its database, so it is only
     /// set once the table has been moved into place.
     pub defaults: String,
+    pub unsaved: UnsavedRows,
 }
 
 /// A dump, read database by database.
@@ -163,6 +165,7 @@ impl<R: Read> DumpSplitter<R> {
             let at = text.iter().position(|byte| *byte == b'`')?;
             parse_identifier(&text[at..]).map(|(name, len)| (name, at + len))
         };
+        self.metadata.unsaved.inspect(&piece);
         if let Some(table) = read_table_definition(&mut self.input, &mut piece)? {
             self.record_table(table, &mut piece);
         } else if piece.starts_with(b"USE `") {
@@ -187,6 +190,7 @@ impl<R: Read> DumpSplitter<R> {
     fn record_table(&mut self, table: TableDefinition, text: &mut Vec<u8>) {
         let metadata = &mut self.metadata;
         metadata.rows.entry(table.name.clone()).or_default();
+        metadata.unsaved.begin_table(&table);
         metadata.indirect.extend(table.is_indirect().then(|| table.name.clone()));
         if table.is_versioned {
             metadata.with_history.insert(table.name.clone());

@@ -13,7 +13,7 @@ use crate::driver::{
 };
 use crate::postgres::daemon::Postmaster;
 use crate::postgres::load::DEFAULT_DATABASES;
-use crate::postgres::records::POSTGRES_TABLE_COUNT_QUERY;
+use crate::postgres::records::{PARTIAL_KEY_PREFIX, POSTGRES_TABLE_COUNT_QUERY, is_selective_dump};
 use crate::restore::{LoadPlanner, LoadRequestError};
 
 pub(crate) struct PostgresDriver;
@@ -84,6 +84,10 @@ impl DatabaseDriver for PostgresDriver {
         // The machine's own server uses peer authentication, so connect from the `postgres` account.
         line.user = (host.is_none() && user.is_none()).then(|| "postgres".to_owned());
         Some(line)
+    }
+
+    fn leaves_out_data(&self, dump: &Attachment) -> bool {
+        is_selective_dump(dump) || dump.details.keys().any(|key| key.starts_with(PARTIAL_KEY_PREFIX))
     }
 
     fn diagnose(&self, message: &str) -> Option<String> {

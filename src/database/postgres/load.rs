@@ -21,13 +21,13 @@ mod globals;
 
 use engine::repo::snapshot::attachment::AttachedFile;
 use machine::action::task::{EXIT_STATUS_VARIABLES, LoadTask};
-use machine::action::{CommandLine, DoneCheck, Fallback, PlanAction, StdoutHandling};
+use machine::action::{ActionOperation, CommandLine, DoneCheck, Fallback, PlanAction, StdoutHandling};
 use machine::script;
 
-use crate::postgres::conninfo;
 use crate::postgres::parallel_load::UNORDERED;
-use crate::postgres::records::SELECTIVE_KEY;
+use crate::postgres::records::{PARTIAL_KEY_PREFIX, is_selective_dump};
 use crate::postgres::roles::literal;
+use crate::postgres::{RUN_QUERY, conninfo};
 use crate::restore::{LoadPlanner, LoadRequestError, StagingNames, invalid_request};
 
 /// The maintenance database, which always exists and is used for connecting.
@@ -51,13 +51,18 @@ const OBJECTS: &str = include_str!("load/objects.sh");
 const PLACE: &str = include_str!("load/place.sh");
 const COMMIT: &str = include_str!("load/commit.sh");
 const EXCLUDE: &str = include_str!("load/leave_out.sh");
+const UNSAVED: &str = include_str!("load/unsaved.sh");
+const UNSAVED_GUARD: &str = include_str!("load/unsaved_guard.sh");
+const REVOKED: &str = include_str!("load/revoked.sh");
+const ORIGIN: &str = include_str!("load/origin.sh");
 const ADOPT: &str = include_str!("load/adopt.sh");
 const JOBS: &str = include_str!("load/jobs.sh");
 const GENERATION: &str = include_str!("load/generation.sh");
 const CHOOSE_STRATEGY: &str = include_str!("load/way.sh");
 /// What a script needs to load directly, if that strategy is chosen.
-const DIRECT_LOAD_PARTS: [&str; 8] = [
+const DIRECT_LOAD_PARTS: [&str; 9] = [
     CHOOSE_STRATEGY,
+    REVOKED,
     EXCLUDE,
     MAKE_ROLES,
     ADOPT,
@@ -90,7 +95,7 @@ impl LoadPlanner<'_> {
             .into_iter()
             .partition(|file| is_default_database(&file.subject) && !self.is_copy_or_tables());
         let stages: Vec<StagingNames> = staged.iter().map(|file| self.staging_names(&file.subject)).collect();
-        let mut actions = vec![self.postgres_preflight(&staged, &stages)];
+        let mut actions = vec![self.postgres_preflight(&staged, &stages, &in_place)];
         actions.extend(self.postgres_globals(&self.chosen_dumps()?));
         let ids = |actions: &[PlanAction]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
         let global_ids = ids(&actions[1..]);
@@ -98,7 +103,7 @@ impl LoadPlanner<'_> {
         for (file, stage) in staged.iter().zip(&stages) {
             actions.push(PlanAction { after: global_ids.clone(), ..self.postgres_load(file, stage) });
             actions.push(self.postgres_compare(file, Some(stage)));
-            finalize_actions.push(self.postgres_finalize(file, stage));
+            finalize_actions.push(self.keeping_revocations(self.postgres_finalize(file, stage)));
         }
         // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
         let load_ids = ids(&actions);
@@ -106,7 +111,7 @@ impl LoadPlanner<'_> {
             finalize_actions.into_iter().map(|place| PlanAction { after: load_ids.clone(), ..place }),
         );
         for file in in_place {
-            actions.push(PlanAction { after: ids(&actions), ..self.postgres_load_in_place(file) });
+            actions.push(PlanAction { after: ids(&actions), ..self.keeping_revocations(self.postgres_load_in_place(file)) });
             actions.push(self.postgres_compare(file, None));
         }
         // The check of existing roles comes last, because a plan may stop at the first failure.
@@ -171,7 +176,7 @@ impl LoadPlanner<'_> {
     }
 
     fn is_selective(&self) -> bool {
-        self.attachment.details.contains_key(SELECTIVE_KEY)
+        is_selective_dump(self.attachment)
     }
 
     /// How to treat the contents of a live database; see `way.sh`.
@@ -200,7 +205,10 @@ impl LoadPlanner<'_> {
     fn dump_script(&self, file: &AttachedFile, parts: &[&str], args: &[&str]) -> CommandLine {
         let (dump_major, bin_dir) = self.pg_dump_version();
         let (mut script, mut all_args) = (vec![ARCHIVE], vec![dump_major.as_str(), bin_dir]);
-        script.extend((!self.target.tables.is_empty()).then_some(CHOOSE));
+        let finds_unsaved = parts.contains(&EXCLUDE) || parts.contains(&UNSAVED_GUARD);
+        script.extend((finds_unsaved || !self.target.tables.is_empty()).then_some(CHOOSE));
+        script.extend(finds_unsaved.then_some(UNSAVED));
+        script.extend(parts.contains(&TABLES).then_some(REVOKED));
         script.extend(parts);
         all_args.extend(args);
         all_args.extend(self.target.tables.iter().map(String::as_str));
@@ -223,8 +231,9 @@ impl LoadPlanner<'_> {
         PlanAction { fallback, operation: commands(if is_drill { option } else { "" }).into(), ..action }
     }
 
-    /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.
-    fn postgres_preflight(&self, files: &[&AttachedFile], stages: &[StagingNames]) -> PlanAction {
+    /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist. A replacement
+    /// must lose no rows that the job leaves out.
+    fn postgres_preflight(&self, files: &[&AttachedFile], stages: &[StagingNames], in_place: &[&AttachedFile]) -> PlanAction {
         let mut commands = vec![self.server_query("SELECT 1;\n")];
         if !self.target.tables.is_empty() {
             let dumps = files.iter().zip(stages);
@@ -237,7 +246,30 @@ impl LoadPlanner<'_> {
             commands
                 .extend(stages.iter().map(|stage| self.server_script(&[TOO_OLD_TO_RENEW], &[&stage.name])));
         }
+        let policy = self.existing_data_policy();
+        let staged = files.iter().zip(stages).map(|(file, stage)| (file, &stage.name, policy));
+        let all = staged.chain(in_place.iter().map(|file| (file, &file.subject, "renew")));
+        for (file, name, policy) in all.filter(|(_, _, policy)| self.target.replace && *policy != "keep") {
+            let partial = self.attachment.details.get(&format!("{PARTIAL_KEY_PREFIX}{}", file.subject));
+            let guard = self.dump_script(file, &[MAKE_ROLES, UNSAVED_GUARD], &[name, partial.map_or("", String::as_str)]);
+            commands.push(guard.with_env("OCCUPANT", policy));
+        }
         self.action(LoadTask::Preflight, "inspect the server".into(), &[], commands)
+    }
+
+    /// Lets the commands of `action` know whether the server is the dump's own.
+    fn with_origin(&self, mut action: PlanAction) -> PlanAction {
+        let question = CommandLine { stdout: StdoutHandling::Server, ..self.server_script(&[ORIGIN], &[RUN_QUERY]) };
+        action.fallback.iter_mut().for_each(|fallback| fallback.commands.insert(0, question.clone()));
+        if let ActionOperation::Run { commands } = &mut action.operation {
+            commands.insert(0, question);
+        }
+        PlanAction { origin: Some(Box::new(self.origin("system_identifier"))), ..action }
+    }
+
+    /// Keeps `action`, which puts a database in place, from granting what the own server has revoked in the live one.
+    fn keeping_revocations(&self, action: PlanAction) -> PlanAction {
+        if self.target.replace { self.with_origin(action) } else { action }
     }
 
     /// Prints 1 if the server has the database `name` or, for one that is not swapped, anything in it.
@@ -397,7 +429,7 @@ impl LoadPlanner<'_> {
                     self.dump_script(
                         file,
                         &script,
-                        &[flag(self.target.accept_errors), spaces, flawed, &stage.old],
+                        &[flag(self.target.accept_errors), spaces, flawed, &stage.old, &stage.name],
                     ),
                 ),
                 place_command(existing_policy),

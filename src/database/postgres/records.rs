@@ -102,13 +102,53 @@ pub(super) fn dumps_all_rows(options: &[String]) -> bool {
     !has_any(options, &[&SELECTING_OPTIONS[..], &NO_LARGE_OBJECTS_OPTIONS, &ALTERING_OPTIONS].concat())
 }
 
-/// The detail of a dump whose options leave out whole tables.
+/// The detail of a dump that may lack tables, their rows, or large objects.
 pub(crate) const SELECTIVE_KEY: &str = "is_selective";
+/// The key prefix of the detail with the tables of a database of which row security may have hidden rows, one on each line.
+pub(crate) const PARTIAL_KEY_PREFIX: &str = "partial tables in ";
 
+/// The options of `pg_dump` that leave out no table, row or large object, row security aside.
+const COMPLETE_OPTIONS: &str = "attribute-inserts blobs clean column-inserts compress create disable-dollar-quoting \
+    disable-triggers enable-row-security encoding extra-float-digits host if-exists include-foreign-data inserts jobs \
+    large-objects load-via-partition-root lock-wait-timeout no-acl no-comments no-owner no-password no-policies no-privileges \
+    no-publications no-security-labels no-statistics no-subscriptions no-sync no-table-access-method no-tablespaces \
+    no-toast-compression on-conflict-do-nothing port quote-all-identifiers restrict-key role rows-per-insert \
+    serializable-deferrable statistics strict-names superuser sync-method use-set-session-authorization username verbose";
+/// Their short forms: those without a value, and those with one.
+const COMPLETE_FLAGS: [&str; 2] = ["bcCOvwx", "EhjpSUZ"];
+
+/// True unless all `options` are known to leave nothing out.
 pub(super) fn is_selective(options: &[String]) -> bool {
-    let mut options = options.to_vec();
-    options.retain(|word| !word.starts_with("--exclude-table-data"));
-    has_any(&options, &[&SELECTING_OPTIONS[..], &["--exclude-", "--filter", "-T", "-N"]].concat())
+    options.iter().any(|word| match (word.strip_prefix("--"), word.strip_prefix('-')) {
+        (Some(long), _) => !COMPLETE_OPTIONS.split(' ').any(|name| long.split('=').next() == Some(name)),
+        (_, Some(flags)) => {
+            flags.chars().find(|flag| !COMPLETE_FLAGS[0].contains(*flag)).is_some_and(|flag| !COMPLETE_FLAGS[1].contains(flag))
+        }
+        _ => false,
+    })
+}
+
+/// Whether `dump` may lack tables, their rows, or large objects. Earlier releases noted the last only as a caveat.
+pub(super) fn is_selective_dump(dump: &Attachment) -> bool {
+    dump.details.contains_key(SELECTIVE_KEY) || caveats::list(dump).any(|text| text.contains(LARGE_OBJECTS_CAVEAT.0))
+}
+
+/// Records in `dump` the rows of `database` that `pg_dump` cannot read: those behind row security, and a standby's unlogged ones.
+pub(super) fn record_unread_rows(
+    (session, database): (&mut PsqlSession, &str),
+    options: &[String],
+    dump: &mut Attachment,
+) -> Result<(), ContributeError> {
+    if session.query("SELECT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_class WHERE relpersistence = 'u')")? == "t" {
+        dump.details.insert(SELECTIVE_KEY.into(), "true".into());
+    }
+    if has_any(options, &["--ena"]) {
+        let is_active = if has_any(options, &["--rol"]) { "relrowsecurity" } else { "row_security_active(c.oid)" };
+        let names =
+            session.query(&format!("SELECT format('%I.%I', nspname, relname) {TABLES_FROM_CLAUSE} AND {is_active} ORDER BY 1"))?;
+        dump.details.extend((!names.is_empty()).then(|| (format!("{PARTIAL_KEY_PREFIX}{database}"), names)));
+    }
+    Ok(())
 }
 
 /// Statements for `psql` that print a database's data as `contents::postgres` reads them; see the file.
@@ -239,5 +279,17 @@ impl PgCaveats {
 
     pub(super) fn record(self, attachment: &mut Attachment, sink: &mut dyn AttachmentSink) {
         self.0.into_iter().for_each(|(what, names)| caveats::record(attachment, sink, what, &names));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_option_is_selective_unless_it_is_known_to_leave_nothing_out() {
+        let is_selective = |words: &str| super::is_selective(&Vec::from_iter(words.split(' ').map(str::to_owned)));
+        for words in ["--exclude-table-data log", "--exclude-table-d=log", "-Os", "-B", "--section=pre-data", "--new"] {
+            assert!(is_selective(words), "{words}");
+        }
+        assert!(!is_selective("--no-owner -Ox -Etest --lock-wait-timeout 5s --role=saver"));
     }
 }

@@ -43,6 +43,12 @@ pub struct DumpOrigin {
     pub id: Option<String>,
     /// If the server ids cannot be compared: whether to treat the target as the server that was backed up.
     pub is_assumed: bool,
+    /// Where that server stood in its history, as the backup recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<String>,
+    /// True if the whole dump is restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_whole: bool,
 }
 
 /// Creates a database's stored programs in its staging database, to test whether the server accepts them.
@@ -74,6 +80,9 @@ pub struct TableStaging {
     /// The tables that were excluded from the backup, and are kept in the final database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omitted: Vec<String>,
+    /// The tables that were dumped without rows. They replace no live table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +96,9 @@ pub enum DumpFilter {
     TrialWithin(TableStaging),
     /// Renames the loaded tables, and drops the live ones that meet the condition `replaced`.
     SwapWithin { staging: TableStaging, replaced: String },
-    /// Omits the grants that contain any of these strings.
+    /// Fails if the live tables have rows that the job leaves out, and that the swap would lose.
+    UnsavedRows(TableStaging),
+    /// In plans of earlier releases: all users, without the grants that contain any of these strings.
     Users { without: Vec<String> },
     /// Views, routines, triggers and events.
     Programs(LoadScope),
@@ -99,8 +110,19 @@ pub enum DumpFilter {
     Grants(LoadScope),
     /// Prints the definers of the programs. The command is not run.
     Definers(LoadScope),
-    /// Only the accounts that these databases need, with their grants.
-    NeededUsers { scopes: Vec<LoadScope>, origin: DumpOrigin },
+    /// Notes on the server, before anything is loaded, that it is not the dump's own.
+    MarkNewServer(DumpOrigin),
+    /// The accounts that these databases need, with their grants. A whole dump gives another server all its accounts.
+    NeededUsers {
+        scopes: Vec<LoadScope>,
+        origin: DumpOrigin,
+        /// For a whole dump: omits the grants that contain any of these strings.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        without: Vec<String>,
+        /// True if no later step restores accounts.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_last: bool,
+    },
     /// The same for the roles of PostgreSQL.
     NeededRoles,
     /// The command is a database client, used to query the loaded rows.
@@ -123,6 +145,11 @@ impl DumpFilter {
             DumpFilter::Trial(_) => "changed to refer to the temporary databases",
             DumpFilter::Grants(_) => "only the grants on the tables",
             DumpFilter::Definers(_) => "only the definers, without running the next command",
+            DumpFilter::UnsavedRows(_) => "the tables that lack rows, looked up with",
+            DumpFilter::MarkNewServer(_) => "only to find out whether this is the dump's own server, with",
+            DumpFilter::NeededUsers { origin: DumpOrigin { is_whole: true, .. }, .. } => {
+                "all accounts, unless this is the dump's own server"
+            }
             DumpFilter::NeededUsers { .. } | DumpFilter::NeededRoles => "only the required accounts",
             DumpFilter::Comparison { .. } => "checksums, compared with the rows from",
         }

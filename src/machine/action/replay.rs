@@ -21,6 +21,9 @@ pub struct BinlogReplay {
     /// True if the state before a transaction that fails is better than none, as in a rescue.
     #[serde(default)]
     pub may_fall_short: bool,
+    /// True if the result replaces no data, so that it is loaded even if it may differ from the original.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces_nothing: bool,
     pub destination: ReplayDestination,
 }
 

@@ -5,7 +5,7 @@
 
 mod replay;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufReader, Read};
@@ -15,6 +15,7 @@ use database::cluster::recover::{RecoveredCluster, RecoveryContext, recover};
 use database::error::LoadError;
 use database::load::may_replace_without_consent;
 use database::mysql;
+use database::origin::LiveServer;
 use database::postgres::{needed_roles, parallel_load};
 use database::sqlite::integrity;
 use engine::base::check::CheckResult;
@@ -79,6 +80,8 @@ pub struct DumpLoader<'a> {
     printed_warnings: RefCell<BTreeSet<String>>,
     /// What the commands of the present action have printed as `StdoutHandling::Accounts`.
     accounts: RefCell<String>,
+    /// What they have found out as `StdoutHandling::Server`.
+    is_own_server: Cell<bool>,
 }
 
 impl<'a> DumpLoader<'a> {
@@ -87,8 +90,8 @@ impl<'a> DumpLoader<'a> {
         snapshot: &'a Snapshot,
         safeguards: &'a Safeguards,
     ) -> Self {
-        let (printed_warnings, accounts) = Default::default();
-        Self { browse_context, snapshot, safeguards, is_trusted: OnceCell::new(), printed_warnings, accounts }
+        let (printed_warnings, accounts, is_own_server) = Default::default();
+        Self { browse_context, snapshot, safeguards, is_trusted: OnceCell::new(), printed_warnings, accounts, is_own_server }
     }
 
     /// Refuses an action that must not run. Every action passes this check; callers also run it in advance, so that a
@@ -233,6 +236,7 @@ impl<'a> DumpLoader<'a> {
         };
         let mut commands = commands.iter();
         self.accounts.take();
+        self.is_own_server.set(false);
         while let Some(command) = commands.next() {
             match (command.stdout, &mut comparison) {
                 (StdoutHandling::Ignored, _) => {
@@ -241,6 +245,11 @@ impl<'a> DumpLoader<'a> {
                 (StdoutHandling::Accounts, _) => {
                     let names = self.run_checked(command, environment, None)?.text();
                     self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
+                }
+                (StdoutHandling::Server, _) => {
+                    let live: LiveServer = serde_json::from_str(&self.run_checked(command, environment, None)?.text())
+                        .map_err(|error| LoadError::failed(format!("cannot tell which server this is: {error}")))?;
+                    self.is_own_server.set(action.origin.as_ref().is_some_and(|origin| live.is_origin(origin)));
                 }
                 (StdoutHandling::UncheckedSqlite, _) => {
                     let output = self.run_checked(command, environment, None);
@@ -419,7 +428,8 @@ impl<'a> DumpLoader<'a> {
         environment: &dyn CommandEnvironment,
         reader: Option<OutputReader<'_>>,
     ) -> Result<CommandOutput, LoadError> {
-        let invocation = environment.prepare(command)?;
+        let on_own_server = self.is_own_server.get().then(|| command.clone().with_env("IS_OWN_SERVER", "1"));
+        let invocation = environment.prepare(on_own_server.as_ref().unwrap_or(command))?;
         let spawn_error = |error: SysError| {
             LoadError::failed(chain(&error))
                 .with_cause(error.is_not_found().then_some(FailureCause::NotInstalled))

@@ -122,7 +122,8 @@ pub struct DatabaseRestoreArgs {
     /// Accept a database even if loading it had errors, or it differs from the dump
     ///
     /// Without this option, such a database is kept under a temporary name for inspection. With it, the errors
-    /// are still reported, and the exit status is 3. A replay of a binary log then skips the transactions that fail.
+    /// are still reported, and the exit status is 3. A replay of a binary log then skips the transactions that fail,
+    /// and replaces the live data even if its result may differ from the original.
     #[arg(long)]
     pub accept: bool,
 
@@ -136,7 +137,7 @@ pub struct DatabaseRestoreArgs {
     /// Replace existing data
     ///
     /// The new data is loaded under another name, compared with the dump, and only then replaces the old
-    /// data. That needs space for both. A dump of engine `command` is loaded only with this option, because
+    /// data. That needs space for both. Tables and rows that the job leaves out stay, or else nothing is changed. A dump of engine `command` is loaded only with this option, because
     /// its program writes into whatever database is there.
     #[arg(long)]
     pub replace: bool,

@@ -83,6 +83,7 @@ impl LoadPlanner<'_> {
             end: stop.end,
             shortfall,
             may_fall_short: stop.may_fall_short,
+            replaces_nothing: !self.target.replace,
             destination,
         }));
         let title = format!("replay the binary log to {}", stop.describe());

@@ -11,7 +11,7 @@ use crate::client::DumpSource;
 use crate::mysql::EMPTY_KEY;
 use crate::mysql::binlog::server::BinlogSource;
 use crate::mysql::connection::JobOptions;
-use crate::mysql::needed_users::server_id_query;
+use crate::mysql::origin::server_id_query;
 use crate::mysql::replay_facts::{HAS_TIME_ZONES, ReplayFacts, STATEMENT_SETTINGS};
 use crate::mysql::system_zone::SystemZone;
 

@@ -6,7 +6,7 @@ use machine::action::task::LoadTask;
 use machine::action::{CommandLine, PlanAction, StdinSource};
 use machine::script;
 
-use crate::mysql::catalogue::{name_equals, quote_identifier_sql, retarget_foreign_keys_query};
+use crate::mysql::catalogue::{name_among, name_equals, quote_identifier_sql, retarget_foreign_keys_query};
 use crate::mysql::load::{RUN_FORCED, RUN_GENERATED, has_marker_condition};
 use crate::mysql::staging::{LOADED_MARKER, PLACED_MARKER};
 use crate::mysql::{literal, quoted};
@@ -89,6 +89,12 @@ impl LoadPlanner<'_> {
                 ),
             ),
         ];
+        // The empty table for one that stays is dropped with the temporary database.
+        let is_unwanted = format!(
+            "{} AND {exact_name} IN (SELECT {exact_name} FROM information_schema.tables WHERE {} AND table_type <> 'VIEW')",
+            name_among("table_name", &self.kept_tables(stage)),
+            name_equals("table_schema", name)
+        );
         let query = format!(
             "SET SESSION group_concat_max_len = 1073741824, sql_mode = ''; \
              SELECT CONCAT({before}, {obstacles}, 'RENAME TABLE ', \
@@ -96,7 +102,7 @@ impl LoadPlanner<'_> {
              WHEN table_name = '{LOADED_MARKER}' THEN {schema} ELSE {its_name} END, '.', \
              IF(table_schema = {loaded} AND table_name = '{LOADED_MARKER}', '{PLACED_MARKER}', {table}) \
              ORDER BY table_schema = {loaded} SEPARATOR ', ')) FROM information_schema.tables \
-             WHERE ({in_loaded_database} {replaced_clause}) AND table_type <> 'VIEW' \
+             WHERE ({in_loaded_database} AND NOT ({is_unwanted}) {replaced_clause}) AND table_type <> 'VIEW' \
              HAVING SUM(table_schema = {loaded} AND table_name = '{LOADED_MARKER}') = 1",
             before = literal(&before),
             obstacles = if self.target.replace { obstacles.join(", ") } else { obstacles[0].clone() },

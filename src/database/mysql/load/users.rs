@@ -4,28 +4,27 @@ use engine::repo::snapshot::attachment::AttachedFile;
 use machine::action::dump_filter::{DumpFilter, LoadScope};
 use machine::action::{CommandLine, StdoutHandling};
 
-use crate::mysql::needed_users::SERVER_ID_KEY;
+use crate::mysql::origin::SERVER_ID_KEY;
 use crate::mysql::quoted;
 use crate::restore::{LoadPlanner, StagingNames};
 
 impl LoadPlanner<'_> {
-    /// The commands that restore users and grants. A copy under another name gets none of its original's, and the
-    /// privileges on a database that is not restored stay as they are.
-    pub(super) fn mysql_users(
-        &self,
-        file: &AttachedFile,
-        stages: &[StagingNames],
-    ) -> Option<Vec<CommandLine>> {
+    /// The dump of users, unless the restore is of a copy under another name, which gets none of its original's.
+    fn mysql_users_file(&self, stages: &[StagingNames]) -> Option<&AttachedFile> {
+        self.files("globals").next().filter(|_| stages.iter().all(|stage| stage.name == stage.source))
+    }
+
+    /// The command that must precede every load, for the sake of `mysql_users`.
+    pub(super) fn mysql_mark_new_server(&self, stages: &[StagingNames]) -> Option<CommandLine> {
+        Some(self.on_stored(self.mysql_users_file(stages)?, DumpFilter::MarkNewServer(self.origin(SERVER_ID_KEY))))
+    }
+
+    /// The commands that restore users and grants. The privileges on a database that is not restored stay as they are.
+    pub(super) fn mysql_users(&self, stages: &[StagingNames], is_last: bool) -> Option<Vec<CommandLine>> {
+        let file = self.mysql_users_file(stages)?;
         let scopes: Vec<LoadScope> = stages.iter().map(|stage| self.scope(stage)).collect();
-        if scopes.iter().any(LoadScope::is_renamed) {
-            return None;
-        }
-        if !self.is_selection() {
-            let other_dumps =
-                self.files("dump").filter(|dump| scopes.iter().all(|scope| scope.from != dump.subject));
-            let without = other_dumps.flat_map(|dump| grant_spellings(&dump.subject)).collect();
-            return Some(vec![self.filtered_client(file, DumpFilter::Users { without })]);
-        }
+        let is_left_out = |dump: &&AttachedFile| !self.is_selection() && scopes.iter().all(|scope| scope.from != dump.subject);
+        let without = self.files("dump").filter(is_left_out).flat_map(|dump| grant_spellings(&dump.subject)).collect();
         let definers = |programs: &AttachedFile| {
             let scope = scopes.iter().find(|scope| scope.from == programs.subject)?;
             let command = self.filtered_client(programs, DumpFilter::Definers(scope.clone()));
@@ -35,7 +34,7 @@ impl LoadPlanner<'_> {
         commands.push(
             self.filtered_client(
                 file,
-                DumpFilter::NeededUsers { scopes, origin: self.origin(SERVER_ID_KEY) },
+                DumpFilter::NeededUsers { scopes, origin: self.origin(SERVER_ID_KEY), without, is_last },
             ),
         );
         Some(commands)

@@ -25,7 +25,7 @@ unquoted() { printf '%s' "$1" | sed '/^".*"$/{s/^"//;s/"$//;s/""/"/g;}'; }
 #   needed   something that they are made with, such as a type, a function or a schema
 # A line has the mark, the id of the entry that it belongs to, a literal of its name, and the entry.
 choose() {
-  definitions=$(verbosely --schema-only --file=-) || exit 1
+  read_dependencies
   encoding=$(printf '%s\n' "$definitions" |
     sed -n "1,60s/^SET client_encoding = '\(.*\)';\$/\1/p" | sed 's/^WIN/CP/;y/_/-/')
   roots=
@@ -41,9 +41,15 @@ choose() {
     esac
     roots="$roots $ids"
   done
-  entries=$(verbosely --list) || exit 1
+  mark "$roots"
+}
+
+read_dependencies() { definitions=$(verbosely --schema-only --file=-) && entries=$(verbosely --list) || exit 1; }
+
+# mark IDS [without_rows]: `choose` by the ids of the tables' entries; or only by those of which no child has rows.
+mark() {
   marked=$({ printf '%s\n' "$definitions" | sed 's/^/=/'; printf '%s\n' "$entries"; } |
-    awk -v q="'" -v roots="$roots" '
+    ROOTS=$1 awk -v q="'" -v without_rows="${2:-}" '
     function is(id, types) { return entry[id] ~ "^(" types ") " }
     function literal(text) { gsub(q, q q, text); return q text q }
     # Whether the entry, whose text begins with its schema and the name of its table, is about that table.
@@ -79,8 +85,13 @@ choose() {
       for (k = 1; k <= n; k++) if (is(id = order[k], "TABLE ATTACH"))
         for (i = 1; i <= count[id]; i++) for (j = 1; j <= count[id]; j++)
           if (is_table[on[id, j]] && (on[id, i], on[id, j]) in depends) is_child[on[id, i]] = 1
-      split(roots, root, " ")
-      for (i in root) mark[root[i]] = "own"
+      for (grew = without_rows != ""; grew;) {
+        grew = 0
+        for (k = 1; k <= n; k++) if (is(id = order[k], "TABLE DATA") || (id in filled) && is_child[id])
+          for (i = 1; i <= count[id]; i++) if (is_table[of = on[id, i]] && !(of in filled)) grew = filled[of] = 1
+      }
+      split(ENVIRON["ROOTS"], root, " ")
+      for (i in root) if (!(root[i] in filled)) mark[root[i]] = "own"
       do {
         grew = 0
         for (k = 1; k <= n; k++) if (!((id = order[k]) in mark)) for (i = 1; i <= count[id]; i++)

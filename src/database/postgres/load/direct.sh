@@ -63,14 +63,16 @@ published() {
 commit() {
   spaces=$2
   prepare
-  unpublished=$(published) || exit 1
-  said=$({ loading "${1:+\\set ON_ERROR_STOP 0 \\set ON_ERROR_ROLLBACK on}" "COMMIT; SELECT 'lifeboat: committed' WHERE NOT :ERROR;" |
+  unpublished=$(published) && revocations=$(revoking "$FINAL") || exit 1
+  said=$({ loading "${1:+\\set ON_ERROR_STOP 0 \\set ON_ERROR_ROLLBACK on}" "$revocations COMMIT; SELECT 'lifeboat: committed' WHERE NOT :ERROR;" |
     sql "$FINAL" | grep -x 'lifeboat: committed'; } 2>&1) || {
     # Nothing was loaded, so --accept must not pass over this.
     [ -z "$1" ] || fail 1 "$(errors_in "$said")"
     undone
   }
   refused=$(give_settings "$FINAL" | grep 'ERROR:  ')
+  # The privileges on the database itself are among its settings.
+  tell_of_revoked "$said$([ -z "$revocations" ] || { echo && printf '%s\n' "$revocations" | sql "$FINAL" 2>&1; })"
   DENIED='permission denied|must be |role .* does not exist'
   tell_of_adoption
   tell_what_is_left_out

@@ -1,7 +1,7 @@
 //! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
 
 use engine::repo::snapshot::attachment::AttachedFile;
-use machine::action::dump_filter::{DumpFilter, DumpOrigin};
+use machine::action::dump_filter::DumpFilter;
 use machine::action::task::LoadTask;
 use machine::action::{CommandLine, PlanAction, StdoutHandling};
 use machine::script;
@@ -32,16 +32,10 @@ impl LoadPlanner<'_> {
 
     /// Creates the roles in `file` that the server lacks: all of them, or those that a selection of `dumps` needs.
     fn postgres_roles(&self, file: &AttachedFile, dumps: &[&AttachedFile]) -> PlanAction {
-        let DumpOrigin { id, is_assumed } = self.origin("system_identifier");
-        let args = [flag(self.is_selection()), id.as_deref().unwrap_or_default(), flag(is_assumed)];
-        let create = self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &args));
+        let create = self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &[flag(self.is_selection())]));
         if !self.is_selection() {
-            return self.action(
-                LoadTask::Roles,
-                "create the roles that the server lacks".into(),
-                &[LoadTask::Preflight],
-                vec![create],
-            );
+            let title = "create the roles that the server lacks, unless the dump is of this server";
+            return self.action(LoadTask::Roles, title.into(), &[LoadTask::Preflight], vec![create]);
         }
         let list_needed_roles = |dump: &&AttachedFile| CommandLine {
             stdout: StdoutHandling::Accounts,
@@ -59,7 +53,7 @@ impl LoadPlanner<'_> {
 
     /// Creates the roles and tablespaces that the server lacks for `dumps`.
     pub(super) fn postgres_globals(&self, dumps: &[&AttachedFile]) -> Vec<PlanAction> {
-        let roles = self.files("globals").next().map(|file| self.postgres_roles(file, dumps));
+        let roles = self.files("globals").next().map(|file| self.with_origin(self.postgres_roles(file, dumps)));
         let tablespaces = self.files("tablespaces").next().filter(|_| !self.target.is_drill()).map(|file| {
             let mut commands = Vec::new();
             if self.target.host.is_none() {
@@ -80,13 +74,14 @@ impl LoadPlanner<'_> {
         roles.into_iter().chain(tablespaces).collect()
     }
 
-    /// Fails if existing roles differ from the dump. A drill's server has no roles of its own.
+    /// Fails if existing roles differ from the dump. A drill's server has no roles of its own, and the dump's own server
+    /// has changed them on purpose.
     pub(super) fn postgres_compare_roles(&self) -> Option<PlanAction> {
         let file =
             self.files("globals").next().filter(|_| !self.target.is_drill() && !self.is_selection())?;
         let command = self.with_input(file, self.server_script(&[COMPARE_ROLES], &[ROLE_KEPT_WARNING]));
         let title = "compare existing roles with the dump";
-        Some(self.action(LoadTask::CompareRoles, title.into(), &[LoadTask::Roles], vec![command]))
+        Some(self.with_origin(self.action(LoadTask::CompareRoles, title.into(), &[LoadTask::Roles], vec![command])))
     }
 }
 

@@ -3,13 +3,16 @@
 
 # leave_out [LIVE]: the database that is loaded directly, if one is.
 leave_out() {
-  shared=
+  shared='' kept_entries=''
   leave_out_cron
   # A dump of chosen schemas would create the one that every database has.
   if public=$(printf '%s\n' "$all" | grep -E "${ENTRY}SCHEMA - public ") && as_sql "$public" | grep -q '^CREATE SCHEMA '; then
     all=$(printf '%s\n' "$all" | grep -vxF "$public")
   fi
-  [ -z "${1:-}" ] || [ "${OCCUPANT:-}" = replace ] || leave_out_shared "$1"
+  [ -n "${1:-}" ] && [ "${OCCUPANT:-}" != replace ] || return 0
+  find_kept "$1"
+  [ -z "$kept_entries" ] || IS_SELECTIVE=1 all=$(printf '%s\n' "$all" | grep -vxF "$kept_entries")
+  leave_out_shared "$1"
 }
 
 # The live tables that the dump lacks stay, and so do their sequences, types and functions. $shared gets the entries of those.
@@ -44,6 +47,8 @@ leave_out_cron() {
 
 tell_what_is_left_out() {
   [ -z "$lacks_cron" ] || remark 'the copy has neither pg_cron nor its jobs, because cron.database_name names another database'
+  stayed=$(printf '%s\n' "$kept_entries" | sed -n -E 's/^[0-9]+; 1259 [0-9]+ TABLE ([^ ]*) (.*) [^ ]*$/\1.\2/p')
+  [ -z "$stayed" ] || remark "the dump has no rows of these tables, so they stay as they are: $(listed "$stayed")"
   [ -z "$shared" ] || remark "these are not restored, because live tables that the dump lacks use them: $(printf '%s\n' "$shared" |
     sed -E 's/^[0-9; ]*[A-Z ]* //; s/ [^ ]*$//; s/ /./' | sort -u | paste -s -d ' ' -)"
 }

@@ -1,16 +1,17 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Runs the file of roles on standard input; a role that fails holds back no other.
 #
-# With $1, the file has only the roles that some databases need. Nothing is then done on the dump's own server, which may have
-# dropped them on purpose: the load creates them without login. $2 is its system identifier; failing that, $3 says to assume it.
+# With $1, the file has only the roles that some databases need. Nothing is done on the dump's own server, which may have
+# dropped and revoked on purpose: the load creates the roles that it needs without login.
 #
 # Since version 16, whoever grants a membership must hold it with ADMIN OPTION, or be the first superuser. So the
 # grants are repeated until their order is right. One that still fails is made in our own name.
 roles() { sql "$lobby" -c 'SELECT quote_ident(rolname) FROM pg_roles ORDER BY 1'; }
-if [ -n "$1" ]; then
-  here=$(sql "$lobby" -c 'SELECT system_identifier FROM pg_control_system()' 2> /dev/null)
-  if [ -n "$here" ] && [ -n "$2" ]; then [ "$here" != "$2" ]; else [ -z "$3" ]; fi || exit 0
-  earlier=$(roles) || exit 1
+earlier=$(roles) || exit 1
+if [ -n "${IS_OWN_SERVER:-}" ]; then
+  dropped=$(sed -n -E "s/''/'/g; s/^CREATE ROLE $ROLE;\$/\\1/p" | grep -vxF -e "$earlier")
+  [ -z "$dropped" ] || remark "these roles were dropped since the backup, and get no login again: $(listed "$dropped")"
+  exit 0
 fi
 # Each load names the roles that it needs and cannot create.
 [ "$(sql "$lobby" -c 'SELECT rolsuper OR rolcreaterole FROM pg_roles WHERE rolname = current_user')" != f ] || {

@@ -165,13 +165,15 @@ if [ "$mode" = rehearse ]; then
   { said=$(statements "\\set parts 1 \\set part 0 \\set whole false \\set chosen 'c.oid IN (SELECT oid FROM own)'" \
     "$(printf '%s\n' "$query" | sed 1d)" | { sql "$name" -v VERBOSITY=verbose >&8; } 2>&1); } 8>&1 && exit
 else
-  said=$({ statements "SELECT format('ANALYZE %s', oid::regclass) FROM own WHERE relkind <> 'S' \\gexec" "COMMIT; SELECT 'lifeboat: committed';" |
+  revocations=$(revoking "$name") || exit 1
+  said=$({ statements "$revocations" "SELECT format('ANALYZE %s', oid::regclass) FROM own WHERE relkind <> 'S' \\gexec" "COMMIT; SELECT 'lifeboat: committed';" |
     sql "$name" -v VERBOSITY=verbose | tail -n 1 | grep -x 'lifeboat: committed'; } 2>&1)
 fi
 status=$?
+[ $status != 0 ] || tell_of_revoked "$said"
 [ $status$way != 0only_rows ] ||
   remark 'only the rows are put back, because other objects depend on the live tables or were added to them; their definitions stay, and materialized views are not refreshed'
-errors=$(printf '%s\n' "$said" | grep -Ev '^(LOCATION: |lifeboat: committed$)' | sed 's/ LB074://;s/ LB00[12]://')
+errors=$(printf '%s\n' "$said" | grep -Ev '^(LOCATION: |lifeboat: committed$)|stays revoked: ' | sed 's/ LB074://;s/ LB00[12]://')
 case $status:$said in
   0:*LB074*) fail "$FLAWED" "$errors" ;;
   0:*) ;;

@@ -17,7 +17,7 @@ use engine::repo::wal::authors::WalReader;
 use engine::repo::wal::binlog::locate::BinlogStop;
 use machine::action::CommandLine;
 use machine::action::replay::{BinlogReplay, ReplayDestination};
-use machine::action::task::LoadTask;
+use machine::action::task::{FailureCause, LoadTask};
 
 use crate::plan::command_env::{CommandEnvironment, InheritedEnvironment};
 use crate::plan::load::{DumpLoader, LoadOutcome};
@@ -72,7 +72,16 @@ impl DumpLoader<'_> {
         };
         let problems =
             replay.shortfall.iter().cloned().chain(doubts).reduce(|one, other| format!("{one}; {other}"));
-        Ok(problems.map_or(LoadOutcome::Done, LoadOutcome::FellShort))
+        // A temporary server has nothing to lose, and a rescue has only the choice between this and nothing.
+        let is_swapped_in = matches!(replay.destination, ReplayDestination::Dump { .. })
+            && !replay.replaces_nothing
+            && !replay.may_fall_short;
+        match problems {
+            Some(why) if is_swapped_in && !accepts_errors => {
+                Err(LoadError::failed(format!("{why}; nothing was replaced")).with_cause(FailureCause::Differs))
+            }
+            problems => Ok(problems.map_or(LoadOutcome::Done, LoadOutcome::FellShort)),
+        }
     }
 
     /// All databases are loaded, whichever are wanted: a statement in the log may read or move another one's tables.

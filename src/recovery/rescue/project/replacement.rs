@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
+use database::engines;
 use engine::repo::snapshot::Snapshot;
+use engine::repo::snapshot::attachment::Attachment;
 use machine::container::compose::files_in_label;
 use machine::container::processes::supervisor;
 use machine::model::containers::Container;
@@ -30,6 +32,7 @@ impl ProjectRescue {
                  start that unit again"
             ));
         }
+        self.refuse_unsaved_rows(snapshot)?;
         let runtime = self.runtime.filter(|_| !self.is_runtime_pending);
         let all_containers = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
         let preserved = self.layout.resolve_sharing(context, &self.record, snapshot, &all_containers)?;
@@ -56,6 +59,27 @@ impl ProjectRescue {
             format!("{0}, which is not in the snapshot; it is renamed to {0}.replaced", file.display())
         };
         job.not_compared.extend(self.overrides.iter().map(describe));
+        Ok(())
+    }
+
+    /// Fails if a server's data directory would be emptied, although its dump lacks what the job leaves out.
+    fn refuse_unsaved_rows(&self, snapshot: &Snapshot) -> Result<(), String> {
+        for (container, top) in self.record.dumped.iter().filter(|(_, top)| !self.layout.has_server(&top.path)) {
+            let data = self.layout.destination_of(&self.record, &top.path);
+            let is_partial = |dump: &&Attachment| {
+                dump.details.get("container") == Some(container)
+                    && dump.engine().is_some_and(|engine| engines::driver(engine).leaves_out_data(dump))
+            };
+            let has_data = data.read_dir().is_ok_and(|mut entries| entries.next().is_some());
+            if let Some(dump) = snapshot.attachments.iter().find(is_partial).filter(|_| has_data) {
+                return Err(format!(
+                    "the job leaves tables or rows out of the dump {}, and they would be lost with {}; `lifeboat database \
+                     restore` keeps them when it replaces a database; or move that directory's contents away, and rerun this command",
+                    dump.name,
+                    data.display()
+                ));
+            }
+        }
         Ok(())
     }
 
