@@ -54,8 +54,10 @@ pub fn choose_dump(
             select::choose(browse_context, name, filter, now)
         }
     };
-    let with_dump =
-        |filter: &SnapshotFilter| SnapshotFilter { dump: Some(dump.unwrap_or_default().to_owned()), ..filter.clone() };
+    let with_dump = |filter: &SnapshotFilter| SnapshotFilter {
+        dump: Some(dump.unwrap_or_default().to_owned()),
+        ..filter.clone()
+    };
     // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
     let chosen = match name.base {
         SnapshotSelector::Id(_) => choose(&job_filter),
@@ -102,7 +104,8 @@ pub fn configured<'a>(
     }
     let (known, mut meant) = (BTreeSet::from_iter(all.iter().map(|one| one.name.clone())), BTreeSet::new());
     for typed in names {
-        let fitting = BTreeSet::from_iter(known.iter().filter(|one| one.job == *typed || one.fits(typed)).cloned());
+        let fitting =
+            BTreeSet::from_iter(known.iter().filter(|one| one.job == *typed || one.fits(typed)).cloned());
         if fitting.is_empty() {
             return Ok(None);
         }

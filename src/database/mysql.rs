@@ -376,7 +376,9 @@ impl DumpSource {
                 .details
                 .extend(id.ok().map(|rows| (origin::SERVER_ID_KEY.to_owned(), rows.concat().concat())));
             let run = self.query_rows(client, origin::RUN_QUERY).ok().and_then(origin::parse_run);
-            attachment.details.extend(run.and_then(|run| Some((RUN_KEY.to_owned(), serde_json::to_string(&run).ok()?))));
+            attachment
+                .details
+                .extend(run.and_then(|run| Some((RUN_KEY.to_owned(), serde_json::to_string(&run).ok()?))));
             self.dump_users(&environment, attachment, sink).map_err(|error| {
                 let hint =
                     "dumping users needs an account that can read them; set `globals = false` to skip them";

@@ -29,7 +29,11 @@ pub enum DatabaseNameError {
 
 impl DatabaseName {
     pub fn of(snapshot: &Snapshot, dump: &Attachment) -> Self {
-        Self { host: snapshot.host.clone(), job: snapshot.job.clone().unwrap_or_default(), name: dump.name.clone() }
+        Self {
+            host: snapshot.host.clone(),
+            job: snapshot.job.clone().unwrap_or_default(),
+            name: dump.name.clone(),
+        }
     }
 
     /// `JOB/NAME`.
@@ -83,7 +87,8 @@ fn fitting(
 /// The refusal of `typed`, which lists `candidates` by names that tell them apart.
 pub fn ambiguous(typed: Option<&str>, candidates: &BTreeSet<DatabaseName>) -> DatabaseNameError {
     let is_one_host = BTreeSet::from_iter(candidates.iter().map(|one| &one.host)).len() == 1;
-    let name_of: fn(&DatabaseName) -> String = if is_one_host { DatabaseName::in_job } else { DatabaseName::in_full };
+    let name_of: fn(&DatabaseName) -> String =
+        if is_one_host { DatabaseName::in_job } else { DatabaseName::in_full };
     DatabaseNameError::Ambiguous {
         typed: typed.unwrap_or("the database").to_owned(),
         candidates: candidates.iter().map(name_of).collect(),
@@ -91,7 +96,10 @@ pub fn ambiguous(typed: Option<&str>, candidates: &BTreeSet<DatabaseName>) -> Da
 }
 
 /// Moves the host and job of the database `typed` to the name of its `snapshot`. Returns that, and the name in the job.
-pub fn narrow<'t>(snapshot: &SnapshotName, typed: &'t str) -> Result<(SnapshotName, &'t str), DatabaseNameError> {
+pub fn narrow<'t>(
+    snapshot: &SnapshotName,
+    typed: &'t str,
+) -> Result<(SnapshotName, &'t str), DatabaseNameError> {
     let Some((job, name)) = typed.rsplit_once('/') else { return Ok((snapshot.clone(), typed)) };
     let (host, job) = job.split_once('/').map_or((None, job), |(host, job)| (Some(host), job));
     let merged = |named: &Option<String>, part: Option<&str>| match (named, part) {
@@ -131,8 +139,18 @@ mod tests {
     use super::*;
 
     fn known() -> [DatabaseName; 5] {
-        [("a", "cloud", "db"), ("a", "wiki", "db"), ("a", "wiki", "cache"), ("b", "wiki", "cache"), ("b", "mail", "box")]
-            .map(|(host, job, name)| DatabaseName { host: host.into(), job: job.into(), name: name.into() })
+        [
+            ("a", "cloud", "db"),
+            ("a", "wiki", "db"),
+            ("a", "wiki", "cache"),
+            ("b", "wiki", "cache"),
+            ("b", "mail", "box"),
+        ]
+        .map(|(host, job, name)| DatabaseName {
+            host: host.into(),
+            job: job.into(),
+            name: name.into(),
+        })
     }
 
     fn resolved(typed: &str, own_host: &str) -> String {
@@ -145,7 +163,10 @@ mod tests {
     #[test]
     fn a_name_means_one_database_or_is_refused_with_all_that_it_fits() {
         assert_eq!(resolved("db", "a"), "db could be any of cloud/db, wiki/db; name one of them");
-        assert_eq!(resolved("cache", "c"), "cache could be any of a/wiki/cache, b/wiki/cache; name one of them");
+        assert_eq!(
+            resolved("cache", "c"),
+            "cache could be any of a/wiki/cache, b/wiki/cache; name one of them"
+        );
         for (typed, meant) in [
             ("wiki/db", "a/wiki/db"),
             ("cache", "a/wiki/cache"),
@@ -168,7 +189,9 @@ mod tests {
     #[test]
     fn the_job_of_a_database_narrows_its_snapshot() {
         let narrowed = |snapshot: &str, typed| {
-            narrow(&snapshot.parse().unwrap(), typed).ok().map(|(snapshot, name)| format!("{snapshot} {name}"))
+            narrow(&snapshot.parse().unwrap(), typed)
+                .ok()
+                .map(|(snapshot, name)| format!("{snapshot} {name}"))
         };
         assert_eq!(narrowed("latest~1", "wiki/db").unwrap(), "latest@/wiki~1 db");
         assert_eq!(narrowed("latest@a", "a/wiki/db").unwrap(), "latest@a/wiki db");

@@ -34,9 +34,12 @@ pub(crate) struct ServerRun {
 impl ServerRun {
     /// False if this server cannot have gone through the state `dumped`.
     fn continues(&self, dumped: &Self) -> bool {
-        let has_reached = |position: &[u64]| position.iter().zip(&dumped.position).all(|(own, other)| own >= other);
-        let is_same_run = self.place == dumped.place && (self.started - dumped.started).abs() <= CLOCK_SLACK_SECONDS;
-        let is_later_run = self.started >= dumped.now - CLOCK_SLACK_SECONDS && has_reached(&self.start_position);
+        let has_reached =
+            |position: &[u64]| position.iter().zip(&dumped.position).all(|(own, other)| own >= other);
+        let is_same_run =
+            self.place == dumped.place && (self.started - dumped.started).abs() <= CLOCK_SLACK_SECONDS;
+        let is_later_run =
+            self.started >= dumped.now - CLOCK_SLACK_SECONDS && has_reached(&self.start_position);
         (is_same_run || is_later_run) && has_reached(&self.position)
             || (self.is_replica || dumped.is_replica) && self.log_position >= dumped.log_position
     }
@@ -75,7 +78,15 @@ mod tests {
 
     fn run(place: &str, started: i64, start_position: u64, position: u64) -> ServerRun {
         let (position, start_position, log_position) = (vec![position], vec![start_position], position);
-        ServerRun { now: 1000, started, place: place.into(), position, start_position, log_position, is_replica: false }
+        ServerRun {
+            now: 1000,
+            started,
+            place: place.into(),
+            position,
+            start_position,
+            log_position,
+            is_replica: false,
+        }
     }
 
     #[test]

@@ -414,7 +414,11 @@ impl DumpSource {
             }
             for mut exported in snapshots {
                 let options = &self.spec.server.options;
-                records::record_unread_rows((&mut exported.session, &exported.database), options, attachment)?;
+                records::record_unread_rows(
+                    (&mut exported.session, &exported.database),
+                    options,
+                    attachment,
+                )?;
                 let dumped = self.dump_database(&mut exported, sink);
                 databases
                     .push(dumped.map_err(|error| self.with_missing_privileges(&exported.database, error))?);

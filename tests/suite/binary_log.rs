@@ -1,7 +1,7 @@
 //! Point-in-time recovery of MySQL and MariaDB against real servers, and what their dumps must get right. The generated
 //! servers are those of benches/binlog_ledger.py.
 
-mod dumps;
+pub mod dumps;
 mod stores;
 mod topology;
 
@@ -328,7 +328,7 @@ fn a_replay_follows_the_servers_time_zone_imports_and_accounts_and_names_what_it
     assert_eq!(shop.ask("SELECT HOUR(at) FROM copy.t; DROP DATABASE copy"), "12\n12");
 
     shop.ask("ALTER TABLE shop.t ADD id INT AUTO_INCREMENT PRIMARY KEY");
-    assert!(shop.run(restore, 3).stderr.contains("ALTER TABLE shop.t ADD id"));
+    assert!(shop.run(restore, 1).stderr.contains("ALTER TABLE shop.t ADD id"));
 
     shop.server = other;
     let to = format!("database restore main --replace --to root@{}", text(&shop.socket()));
@@ -348,5 +348,5 @@ fn a_replay_names_the_statements_that_depend_on_a_time_zone_that_this_machine_la
     shop.ask("INSERT INTO shop.t VALUES ('2026-01-15 12:00')");
     shop.run(restore, 0);
     shop.ask("INSERT INTO shop.t VALUES (FROM_UNIXTIME(1780000000))");
-    assert!(shop.run(restore, 3).stderr.contains("depends on a time zone"));
+    assert!(shop.run(restore, 1).stderr.contains("depends on a time zone"));
 }

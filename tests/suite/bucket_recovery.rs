@@ -277,7 +277,7 @@ fn a_database_is_recovered_from_a_wiped_bucket_as_it_was() {
     let planned = locked.ends(0, line).stdout;
     locked.wipe();
     assert_eq!(locked.ends(0, &format!("{line} --as-of {clean}")).stdout, planned);
-    assert!(locked.ends(0, &format!("wal list --as-of {clean}")).stdout.contains("db1/db/main"));
+    assert!(locked.ends(0, &format!("wal list --as-of {clean}")).stdout.contains("db1/nightly/main"));
 }
 
 #[test]

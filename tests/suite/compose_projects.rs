@@ -122,3 +122,9 @@ fn a_rootless_owner_gets_back_the_files_of_her_subordinate_ids() {
         play("podman", case!("rootless"));
     }
 }
+
+#[test]
+#[ignore = "system"]
+fn a_rollback_is_refused_if_the_dump_lacks_rows_that_the_server_has() {
+    play("docker", case!("unsaved"));
+}

@@ -150,9 +150,7 @@ impl MysqlCorpus {
         let (mut before, mut names_json) = (self.state(), false);
         for (keys, dropped) in [("exclude = ['exact']", ""), ("", "DROP DATABASE exact")] {
             self.back_up(keys, 0);
-            self.ask(&format!(
-                "DROP DATABASE plain; DROP DATABASE later; DROP USER clerk@localhost; {dropped}"
-            ));
+            self.ask(&format!("DROP DATABASE plain; DROP DATABASE later; {dropped}"));
             names_json |= self.restore(&[], 0).contains("fractions in JSON");
             self.assert_state(&before);
             self.ask("DELETE FROM later.large WHERE LENGTH(b) > 9");
@@ -183,7 +181,7 @@ impl MysqlCorpus {
         assert!(self.restore(&table, 1).contains("plain.orders"));
         self.ask("INSERT INTO plain.nothing VALUES (1); UPDATE plain.orders SET customer = 2");
         self.restore(&[&table[..], &["--replace"]].concat(), 0);
-        self.ask("SET foreign_key_checks = 0; REVOKE ALL ON plain.orders FROM clerk@localhost; DROP TABLE plain.orders");
+        self.ask("SET foreign_key_checks = 0; DROP TABLE plain.orders");
         self.restore(&table, 0);
         assert_eq!(self.ask("SELECT * FROM plain.nothing; DELETE FROM plain.nothing"), "1");
         self.assert_state(&before);
@@ -255,7 +253,7 @@ fn the_mariadb_corpus_is_restored() {
     corpus.a_view_over_a_lost_object_blocks_nothing();
     corpus.giving_up_behind_a_transaction_changes_nothing();
     corpus.a_table_that_could_not_be_dumped_is_not_dropped();
-    corpus.the_privileges_on_other_databases_are_unchanged();
+    corpus.revoked_privileges_stay_revoked();
     corpus.a_view_is_not_mistaken_for_a_table_that_differs_in_letter_case();
 }
 
@@ -309,7 +307,7 @@ fn assert_mysql_corpus_is_restored(variable: &str) {
     corpus.a_view_over_a_lost_object_blocks_nothing();
     corpus.giving_up_behind_a_transaction_changes_nothing();
     corpus.a_table_that_could_not_be_dumped_is_not_dropped();
-    corpus.the_privileges_on_other_databases_are_unchanged();
+    corpus.revoked_privileges_stay_revoked();
     corpus.a_view_is_not_mistaken_for_a_table_that_differs_in_letter_case();
 }
 

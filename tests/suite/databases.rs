@@ -82,7 +82,7 @@ pub fn pg_query(dir: &Path, database: &str, query: &str) -> String {
     succeed(command)
 }
 
-fn pg_start(dir: &Path, data: &Path) -> Server {
+pub fn pg_start(dir: &Path, data: &Path) -> Server {
     let mut command = unprivileged("postgres");
     command.args(["-D", text(data), "-k", text(dir), "-c", "listen_addresses=", "-c", "fsync=off"]);
     command.args(["-c", "shared_buffers=16MB", "-c", "wal_keep_size=256MB"]);

@@ -207,7 +207,8 @@ fn mariadb_public_grants_foreign_servers_and_merge_tables_are_restored() {
     }
     let world = World::new();
     let server = mariadb_new(&world.path("one"));
-    let ask = |sql: &str| mariadb_query(&server.dir, sql);
+    let dir = server.dir.clone();
+    let ask = |sql: &str| mariadb_query(&dir, sql);
     ask("CREATE DATABASE d; CREATE DATABASE gone; USE d; CREATE TABLE m1(a INT) ENGINE=MyISAM;
          INSERT m1 VALUES (1); CREATE TABLE mm(a INT) ENGINE=MERGE UNION=(m1);
          CREATE TABLE p(id INT PRIMARY KEY);
@@ -218,7 +219,9 @@ fn mariadb_public_grants_foreign_servers_and_merge_tables_are_restored() {
     let before = ask(all);
     configure(&world, &format!("engine = 'mariadb'\nsocket = {:?}\nuser = 'root'", server.dir.join("s")));
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
-    ask("REVOKE SELECT ON d.* FROM PUBLIC; DROP ROLE r; DROP SERVER sv; DROP DATABASE gone; DROP DATABASE d");
+    drop(server);
+    std::fs::remove_dir_all(&dir).unwrap();
+    let _replacement = mariadb_new(&dir);
     rescue_twice(&world, || ask("DROP DATABASE gone"));
     let replaced = run(&world, &["database", "restore", "main", "--only", "d", "--replace"]);
     assert_eq!(replaced.status, Some(0), "{replaced:?}");
@@ -237,7 +240,8 @@ fn differences_in_a_postgres_restore_are_reported_and_a_new_cluster_gets_its_pas
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
-    let ask = |sql: &str| pg_query(&server.dir, "postgres", sql);
+    let dir = server.dir.clone();
+    let ask = |sql: &str| pg_query(&dir, "postgres", sql);
     for sql in ["CREATE DATABASE d", "CREATE DATABASE gone", "ALTER ROLE postgres PASSWORD 'zz'"] {
         ask(sql);
     }
@@ -252,11 +256,9 @@ fn differences_in_a_postgres_restore_are_reported_and_a_new_cluster_gets_its_pas
         configure(&world, &format!("{reach}method = '{method}'"));
         expect_caveat(&world, named);
     }
-    in_d("ALTER SUBSCRIPTION feed DISABLE; ALTER SUBSCRIPTION feed SET (slot_name = NONE)");
-    in_d("DROP SUBSCRIPTION feed");
-    for sql in ["DROP DATABASE d", "DROP DATABASE gone", "ALTER ROLE postgres PASSWORD NULL"] {
-        ask(sql);
-    }
+    drop(server);
+    std::fs::remove_dir_all(&dir).unwrap();
+    let _replacement = pg_new(&dir);
     let report = rescue_twice(&world, || ask("DROP DATABASE gone"));
     assert!(report.contains("subscriptions"), "{report}");
     assert_eq!(password(), before);

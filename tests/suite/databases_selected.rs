@@ -64,7 +64,7 @@ fn one_postgres_database_gets_only_its_roles_and_no_login_on_its_own_server() {
     pg_execute(&own.dir, "postgres", "REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
     let replaced = restore_shop(&world, &["--replace"]);
     expect(&replaced, 0, "without login, password or membership: author");
-    expect(&replaced, 0, "can again, as at the backup: intern\n");
+    expect(&replaced, 0, "stay revoked: CONNECT ON DATABASE FROM PUBLIC\n");
     assert_eq!(roles(&own.dir), "app password in readers, author, intern login, payroll, readers");
     assert_eq!(pg_query(&own.dir, "shop", "TABLE t"), "7");
 

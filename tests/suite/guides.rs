@@ -51,8 +51,19 @@ fn unknown_options(piece: &str, root: &clap::Command) -> Vec<String> {
     let is_ours = !std::ptr::eq(command, root) || piece.starts_with("--");
     let options = words.take_while(|word| *word != "--").filter_map(|word| word.strip_prefix("--"));
     let names = options.map(|word| word.split(['=', '\'', '"']).next().unwrap());
-    // Options of mysqldump, which a job's `options` pass on.
-    let names = names.filter(|name| !["ignore-table", "where", "ssl-ca", "skip-ssl"].contains(name));
+    // Options of the dump programs, which a job's `options` pass on.
+    let names = names.filter(|name| {
+        ![
+            "ignore-table",
+            "ignore-table-data",
+            "exclude-table-data",
+            "enable-row-security",
+            "where",
+            "ssl-ca",
+            "skip-ssl",
+        ]
+        .contains(name)
+    });
     names.filter(|name| is_ours && !has_option_below(command, name)).map(str::to_owned).collect()
 }
 

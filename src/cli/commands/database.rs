@@ -59,7 +59,10 @@ pub(crate) fn run(command: &DatabaseCommand, context: &Context) -> CommandResult
 
 /// The snapshot, and the dump's name in it, that the arguments `SNAP [NAME]` mean. A lone argument that is no snapshot
 /// names the dump.
-fn parse_names<'a>(first: &'a str, second: Option<&'a str>) -> Result<(SnapshotName, Option<&'a str>), Failure> {
+fn parse_names<'a>(
+    first: &'a str,
+    second: Option<&'a str>,
+) -> Result<(SnapshotName, Option<&'a str>), Failure> {
     let (snapshot, dump) = match (parse_snapshot(first), second) {
         (Ok(snapshot), None) => return Ok((snapshot, None)),
         (Ok(snapshot), Some(dump)) => (snapshot, dump),

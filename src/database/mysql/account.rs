@@ -110,7 +110,13 @@ impl<'a> GrantStatement<'a> {
             let (account, _) = MysqlAccount::parse_prefix(
                 remainder.strip_prefix(" TO ").or_else(|| remainder.strip_prefix(" FROM "))?,
             )?;
-            Some(Self { privileges: &rest[..at], database, object, is_on_routine: routine.is_some(), account })
+            Some(Self {
+                privileges: &rest[..at],
+                database,
+                object,
+                is_on_routine: routine.is_some(),
+                account,
+            })
         })
     }
 

@@ -17,7 +17,9 @@ pub(crate) fn name_among(column: &str, names: &[String]) -> String {
         return "FALSE".into();
     }
     let names = Vec::from_iter(names.iter().map(|name| literal(name))).join(", ");
-    format!("({column} IN ({names}) AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) IN ({names})))")
+    format!(
+        "({column} IN ({names}) AND (@@lower_case_table_names > 0 OR CAST({column} AS BINARY) IN ({names})))"
+    )
 }
 
 /// An SQL expression that quotes the value of `column` as an identifier.

@@ -116,9 +116,13 @@ impl JobOptions {
     /// The tables of `database` that the dump program's option `name` is given for.
     pub(crate) fn tables_after(&self, name: &str, database: &str) -> Vec<String> {
         let next_words = self.dump.iter().skip(1).map(String::as_str).chain([""]);
-        let options = self.dump.iter().zip(next_words).filter(|(word, _)| bare_name(word).as_deref() == Some(name));
+        let options =
+            self.dump.iter().zip(next_words).filter(|(word, _)| bare_name(word).as_deref() == Some(name));
         let values = options.map(|(word, next)| word.split_once('=').map_or(next, |(_, value)| value));
-        values.filter_map(|value| value.strip_prefix(database)?.strip_prefix('.')).map(str::to_owned).collect()
+        values
+            .filter_map(|value| value.strip_prefix(database)?.strip_prefix('.'))
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Whether the programs may connect over a network, to `host` or to one that is named elsewhere.

@@ -18,7 +18,9 @@ use crate::mysql::collations::{CollationMap, UNKNOWN_COLLATION, probe_statement}
 use crate::mysql::compare::{CompareResult, compare};
 use crate::mysql::in_database::InDatabaseLoad;
 use crate::mysql::trial::MISSING_OBJECT_ERRORS;
-use crate::mysql::{definers, grants, needed_users, origin, parallel_load, stored_programs, tables, trial, unsaved};
+use crate::mysql::{
+    definers, grants, needed_users, origin, parallel_load, stored_programs, tables, trial, unsaved,
+};
 
 /// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
 /// have printed as `StdoutHandling::Accounts`.

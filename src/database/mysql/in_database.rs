@@ -31,10 +31,14 @@ impl InDatabaseLoad<'_> {
     pub(crate) fn swap(&self, replaced_condition: &str) -> io::Result<()> {
         let [loaded, placed] = [LOADED_MARKER, PLACED_MARKER].map(|marker| self.staging.staged_name(marker));
         if self.tables("TRUE")?.contains(&loaded) {
-            let mut new_tables = self.query_pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;
+            let mut new_tables =
+                self.query_pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;
             // The empty table for one that stays is dropped with the old ones.
             let kept = self.tables(&name_among("table_name", &self.staging.kept))?;
-            new_tables.iter_mut().filter(|(_, name)| kept.contains(name)).for_each(|(_, name)| *name = old_name(name));
+            new_tables
+                .iter_mut()
+                .filter(|(_, name)| kept.contains(name))
+                .for_each(|(_, name)| *name = old_name(name));
             let conflict_conditions: String = new_tables
                 .iter()
                 .map(|(_, name)| format!(" OR {}", name_equals("table_name", name)))

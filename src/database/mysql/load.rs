@@ -115,7 +115,10 @@ impl LoadPlanner<'_> {
         let has_routines = is_whole && self.files("programs").next().is_some();
         let grant = |task: LoadTask, title: &str, actions: &[PlanAction]| {
             let commands = self.mysql_users(&stages, task == LoadTask::Grants || !has_routines)?;
-            Some(PlanAction { after: ids(actions), ..self.action(task, title.into(), &[LoadTask::Preflight], commands) })
+            Some(PlanAction {
+                after: ids(actions),
+                ..self.action(task, title.into(), &[LoadTask::Preflight], commands)
+            })
         };
         let title = if is_whole {
             "create users, and grant their privileges"
@@ -259,10 +262,14 @@ impl LoadPlanner<'_> {
             StdinSource::Text(queries),
         );
         let mut commands = vec![inspect];
-        for stage in stages.iter().filter(|_| self.target.replace && has_all_rows(self.attachment) != Some(true)) {
+        for stage in
+            stages.iter().filter(|_| self.target.replace && has_all_rows(self.attachment) != Some(true))
+        {
             // A database that only the log creates has no file in the snapshot.
             let files = self.files("dump").filter(|file| file.subject == stage.source && file.bytes > 0);
-            commands.extend(files.map(|file| self.on_stored(file, DumpFilter::UnsavedRows(self.staging(stage, false)))));
+            commands.extend(
+                files.map(|file| self.on_stored(file, DumpFilter::UnsavedRows(self.staging(stage, false)))),
+            );
         }
         commands.extend(self.mysql_mark_new_server(stages));
         self.action(LoadTask::Preflight, "inspect the server".into(), &[], commands)

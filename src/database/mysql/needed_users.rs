@@ -171,7 +171,8 @@ impl AccountSelection<'_> {
             if let Some(grant) = GrantStatement::parse(line).filter(|grant| will_exist(&grant.account)) {
                 let is_revoke = line.starts_with("REVOKE ");
                 let is_broad = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
-                let may_be_lost = !is_own_server || grant.is_on_routine || new_accounts.contains(&grant.account);
+                let may_be_lost =
+                    !is_own_server || grant.is_on_routine || new_accounts.contains(&grant.account);
                 if self.is_on_chosen(&grant) && !is_revoke && may_be_lost
                     || is_broad && new_accounts.contains(&grant.account) && !is_own_server
                 {

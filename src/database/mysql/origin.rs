@@ -41,18 +41,23 @@ pub(crate) fn parse_run(rows: Vec<Vec<String>>) -> Option<ServerRun> {
     let values: BTreeMap<String, String> = pairs.map(|[name, value]| (name.to_lowercase(), value)).collect();
     let text = |name: &str| values.get(name).map_or("", String::as_str);
     let number = |name: &str| text(name).parse::<i64>().ok().and_then(|number| u64::try_from(number).ok());
-    let release = Vec::from_iter(text("version").split('.').take(2).filter_map(|part| part.parse::<u32>().ok()));
+    let release =
+        Vec::from_iter(text("version").split('.').take(2).filter_map(|part| part.parse::<u32>().ok()));
     let start_position = number("innodb_lsn_current")
         .zip(number("innodb_os_log_written"))
         .filter(|_| release[..] >= LOG_WRITTEN_IS_LSN_SINCE[..])
         .and_then(|(current, written)| current.checked_sub(written));
-    let sequence_numbers = text("gtid_current_pos").split(',').filter_map(|id| id.rsplit('-').next()?.parse().ok());
-    let (now, galera) = (text("now").parse::<i64>().ok()?, number("wsrep_last_committed").filter(|count| *count > 0));
+    let sequence_numbers =
+        text("gtid_current_pos").split(',').filter_map(|id| id.rsplit('-').next()?.parse().ok());
+    let (now, galera) =
+        (text("now").parse::<i64>().ok()?, number("wsrep_last_committed").filter(|count| *count > 0));
     Some(ServerRun {
         now,
         started: now - text("uptime").parse::<i64>().ok()?,
         place: ["hostname", "port", "socket", "datadir"].map(text).join(" "),
-        position: Vec::from_iter(number("innodb_lsn_flushed").or(number("innodb_redo_log_flushed_to_disk_lsn"))),
+        position: Vec::from_iter(
+            number("innodb_lsn_flushed").or(number("innodb_redo_log_flushed_to_disk_lsn")),
+        ),
         start_position: Vec::from_iter(start_position),
         is_replica: galera.is_some() || !text("gtid_slave_pos").is_empty(),
         log_position: galera.unwrap_or_else(|| sequence_numbers.fold(0, u64::saturating_add)),

@@ -218,12 +218,11 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
             let Some((name, len)) = parse_identifier(&text[at..]) else { continue };
             if text.get(at + len) != Some(&b'.') {
                 let may_stay = self.staging.omitted.contains(&name) || self.staging.kept.contains(&name);
-                let referenced_table =
-                    if self.scope.includes_table(&name) && !may_stay {
-                        quoted(&self.staging.staged_name(&name))
-                    } else {
-                        format!("{}.{}", quoted(&self.scope.to), quoted(&name))
-                    };
+                let referenced_table = if self.scope.includes_table(&name) && !may_stay {
+                    quoted(&self.staging.staged_name(&name))
+                } else {
+                    format!("{}.{}", quoted(&self.scope.to), quoted(&name))
+                };
                 out.extend([&text[copied_len..at], referenced_table.as_bytes()].concat());
                 copied_len = at + len;
             }

@@ -47,10 +47,14 @@ impl UnsavedRows {
             self.tables.insert(self.table.clone(), Some(text(rest)));
             self.is_in_condition = true;
         } else if let Some(Some(condition)) = condition {
-            let rest = line.strip_prefix(b"-- ").filter(|rest| was_in_condition && !rest.starts_with(b"ORDER BY: "));
+            let rest =
+                line.strip_prefix(b"-- ").filter(|rest| was_in_condition && !rest.starts_with(b"ORDER BY: "));
             condition.extend(rest.map(text));
             self.is_in_condition = rest.is_some();
-        } else if ["-- Dumping data for table ", "LOCK TABLES ", "INSERT "].iter().any(|it| line.starts_with(it.as_bytes())) {
+        } else if ["-- Dumping data for table ", "LOCK TABLES ", "INSERT "]
+            .iter()
+            .any(|it| line.starts_with(it.as_bytes()))
+        {
             self.tables.remove(&self.table);
         }
     }
@@ -58,14 +62,18 @@ impl UnsavedRows {
     /// Records the result for `database` in `dump`. The tables `named` by the job's options may be created later.
     pub(crate) fn record_in(&self, dump: &mut Attachment, database: &str, named: Vec<String>) {
         let mut names = named;
-        names.extend(self.tables.iter().filter(|(_, condition)| condition.is_none()).map(|(name, _)| name.clone()));
+        names.extend(
+            self.tables.iter().filter(|(_, condition)| condition.is_none()).map(|(name, _)| name.clone()),
+        );
         names.sort();
         names.dedup();
         let rows = dump.details.entry(ROWS_KEY.into()).or_insert_with(|| "all".into());
         if !self.tables.is_empty() || !names.is_empty() {
             *rows = "some".into();
         }
-        dump.details.extend((!names.is_empty()).then(|| (format!("{WITHOUT_ROWS_KEY_PREFIX}{database}"), names.join("\n"))));
+        dump.details.extend(
+            (!names.is_empty()).then(|| (format!("{WITHOUT_ROWS_KEY_PREFIX}{database}"), names.join("\n"))),
+        );
     }
 }
 
@@ -79,12 +87,17 @@ pub(crate) fn tables_without_rows(dump: &Attachment, database: &str) -> Vec<Stri
     if let Some(names) = dump.details.get(&format!("{WITHOUT_ROWS_KEY_PREFIX}{database}")) {
         return names.lines().map(str::to_owned).collect();
     }
-    let (qualified, prefix) = (ReplayFacts::of(dump).unwrap_or_default().without_rows, format!("{database}."));
+    let (qualified, prefix) =
+        (ReplayFacts::of(dump).unwrap_or_default().without_rows, format!("{database}."));
     qualified.iter().filter_map(|name| name.strip_prefix(&prefix)).map(str::to_owned).collect()
 }
 
 /// Fails if replacing the live tables by those of `dump` would lose rows that the job does not save. Returns remarks.
-pub(crate) fn guard(dump: impl BufRead, staging: &TableStaging, clients: ClientRunner<'_>) -> io::Result<Vec<String>> {
+pub(crate) fn guard(
+    dump: impl BufRead,
+    staging: &TableStaging,
+    clients: ClientRunner<'_>,
+) -> io::Result<Vec<String>> {
     let (mut script, mut unsaved) = (DumpReader::new(dump), UnsavedRows::default());
     while let Some(item) = script.advance()? {
         match item {
@@ -95,7 +108,11 @@ pub(crate) fn guard(dump: impl BufRead, staging: &TableStaging, clients: ClientR
     let (scope, mut kept, mut lost) = (&staging.scope, Vec::new(), Vec::new());
     for (table, condition) in unsaved.tables.iter().filter(|(table, _)| scope.includes_table(table)) {
         let has_row = |condition: &str| {
-            let query = format!("USE {}; SELECT 1 FROM {} WHERE {condition} LIMIT 1", quoted(&scope.to), quoted(table));
+            let query = format!(
+                "USE {}; SELECT 1 FROM {} WHERE {condition} LIMIT 1",
+                quoted(&scope.to),
+                quoted(table)
+            );
             clients.query(&query).map(|rows| !rows.is_empty())
         };
         let has_rows = match has_row("TRUE") {
@@ -118,7 +135,11 @@ pub(crate) fn guard(dump: impl BufRead, staging: &TableStaging, clients: ClientR
             lost.join(", ")
         )));
     }
-    let remark = format!("the dump has no rows of these tables in {}, so they stay as they are: {}", scope.to, kept.join(", "));
+    let remark = format!(
+        "the dump has no rows of these tables in {}, so they stay as they are: {}",
+        scope.to,
+        kept.join(", ")
+    );
     Ok(Vec::from_iter((!kept.is_empty()).then_some(remark)))
 }
 
@@ -128,13 +149,19 @@ mod tests {
 
     #[test]
     fn the_text_of_a_dump_tells_which_rows_it_lacks() {
-        let table = |name: &str, rest: &str| format!("CREATE TABLE `{name}` (\n  `i` int\n) ENGINE=InnoDB;\n{rest}");
+        let table =
+            |name: &str, rest: &str| format!("CREATE TABLE `{name}` (\n  `i` int\n) ENGINE=InnoDB;\n{rest}");
         let data = "--\n-- Dumping data for table `t`\n--\n";
         let text = [
             table("empty", data),
             table("none", "--\n-- Table structure for table `exact`\n"),
             table("exact", "LOCK TABLES `exact` WRITE;\n"),
-            table("some", &format!("{data}-- WHERE:  i > 0\n-- OR i < 9\n-- ORDER BY:  `i`\n\nINSERT INTO `some` VALUES (1);\n-- x\n")),
+            table(
+                "some",
+                &format!(
+                    "{data}-- WHERE:  i > 0\n-- OR i < 9\n-- ORDER BY:  `i`\n\nINSERT INTO `some` VALUES (1);\n-- x\n"
+                ),
+            ),
         ];
         let text = text.concat();
         let (mut script, mut unsaved) = (DumpReader::new(text.as_bytes()), UnsavedRows::default());
@@ -144,7 +171,8 @@ mod tests {
                 _ => unsaved.inspect(&script.text),
             }
         }
-        let expected = [("none".to_owned(), None), ("some".to_owned(), Some(" i > 0\nOR i < 9\n".to_owned()))];
+        let expected =
+            [("none".to_owned(), None), ("some".to_owned(), Some(" i > 0\nOR i < 9\n".to_owned()))];
         assert_eq!(unsaved.tables, BTreeMap::from(expected));
     }
 }

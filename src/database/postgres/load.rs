@@ -111,7 +111,10 @@ impl LoadPlanner<'_> {
             finalize_actions.into_iter().map(|place| PlanAction { after: load_ids.clone(), ..place }),
         );
         for file in in_place {
-            actions.push(PlanAction { after: ids(&actions), ..self.keeping_revocations(self.postgres_load_in_place(file)) });
+            actions.push(PlanAction {
+                after: ids(&actions),
+                ..self.keeping_revocations(self.postgres_load_in_place(file))
+            });
             actions.push(self.postgres_compare(file, None));
         }
         // The check of existing roles comes last, because a plan may stop at the first failure.
@@ -233,7 +236,12 @@ impl LoadPlanner<'_> {
 
     /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist. A replacement
     /// must lose no rows that the job leaves out.
-    fn postgres_preflight(&self, files: &[&AttachedFile], stages: &[StagingNames], in_place: &[&AttachedFile]) -> PlanAction {
+    fn postgres_preflight(
+        &self,
+        files: &[&AttachedFile],
+        stages: &[StagingNames],
+        in_place: &[&AttachedFile],
+    ) -> PlanAction {
         let mut commands = vec![self.server_query("SELECT 1;\n")];
         if !self.target.tables.is_empty() {
             let dumps = files.iter().zip(stages);
@@ -251,7 +259,11 @@ impl LoadPlanner<'_> {
         let all = staged.chain(in_place.iter().map(|file| (file, &file.subject, "renew")));
         for (file, name, policy) in all.filter(|(_, _, policy)| self.target.replace && *policy != "keep") {
             let partial = self.attachment.details.get(&format!("{PARTIAL_KEY_PREFIX}{}", file.subject));
-            let guard = self.dump_script(file, &[MAKE_ROLES, UNSAVED_GUARD], &[name, partial.map_or("", String::as_str)]);
+            let guard = self.dump_script(
+                file,
+                &[MAKE_ROLES, UNSAVED_GUARD],
+                &[name, partial.map_or("", String::as_str)],
+            );
             commands.push(guard.with_env("OCCUPANT", policy));
         }
         self.action(LoadTask::Preflight, "inspect the server".into(), &[], commands)
@@ -259,7 +271,8 @@ impl LoadPlanner<'_> {
 
     /// Lets the commands of `action` know whether the server is the dump's own.
     fn with_origin(&self, mut action: PlanAction) -> PlanAction {
-        let question = CommandLine { stdout: StdoutHandling::Server, ..self.server_script(&[ORIGIN], &[RUN_QUERY]) };
+        let question =
+            CommandLine { stdout: StdoutHandling::Server, ..self.server_script(&[ORIGIN], &[RUN_QUERY]) };
         action.fallback.iter_mut().for_each(|fallback| fallback.commands.insert(0, question.clone()));
         if let ActionOperation::Run { commands } = &mut action.operation {
             commands.insert(0, question);

@@ -121,16 +121,18 @@ const COMPLETE_FLAGS: [&str; 2] = ["bcCOvwx", "EhjpSUZ"];
 pub(super) fn is_selective(options: &[String]) -> bool {
     options.iter().any(|word| match (word.strip_prefix("--"), word.strip_prefix('-')) {
         (Some(long), _) => !COMPLETE_OPTIONS.split(' ').any(|name| long.split('=').next() == Some(name)),
-        (_, Some(flags)) => {
-            flags.chars().find(|flag| !COMPLETE_FLAGS[0].contains(*flag)).is_some_and(|flag| !COMPLETE_FLAGS[1].contains(flag))
-        }
+        (_, Some(flags)) => flags
+            .chars()
+            .find(|flag| !COMPLETE_FLAGS[0].contains(*flag))
+            .is_some_and(|flag| !COMPLETE_FLAGS[1].contains(flag)),
         _ => false,
     })
 }
 
 /// Whether `dump` may lack tables, their rows, or large objects. Earlier releases noted the last only as a caveat.
 pub(super) fn is_selective_dump(dump: &Attachment) -> bool {
-    dump.details.contains_key(SELECTIVE_KEY) || caveats::list(dump).any(|text| text.contains(LARGE_OBJECTS_CAVEAT.0))
+    dump.details.contains_key(SELECTIVE_KEY)
+        || caveats::list(dump).any(|text| text.contains(LARGE_OBJECTS_CAVEAT.0))
 }
 
 /// Records in `dump` the rows of `database` that `pg_dump` cannot read: those behind row security, and a standby's unlogged ones.
@@ -139,13 +141,18 @@ pub(super) fn record_unread_rows(
     options: &[String],
     dump: &mut Attachment,
 ) -> Result<(), ContributeError> {
-    if session.query("SELECT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_class WHERE relpersistence = 'u')")? == "t" {
+    if session
+        .query("SELECT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_class WHERE relpersistence = 'u')")?
+        == "t"
+    {
         dump.details.insert(SELECTIVE_KEY.into(), "true".into());
     }
     if has_any(options, &["--ena"]) {
-        let is_active = if has_any(options, &["--rol"]) { "relrowsecurity" } else { "row_security_active(c.oid)" };
-        let names =
-            session.query(&format!("SELECT format('%I.%I', nspname, relname) {TABLES_FROM_CLAUSE} AND {is_active} ORDER BY 1"))?;
+        let is_active =
+            if has_any(options, &["--rol"]) { "relrowsecurity" } else { "row_security_active(c.oid)" };
+        let names = session.query(&format!(
+            "SELECT format('%I.%I', nspname, relname) {TABLES_FROM_CLAUSE} AND {is_active} ORDER BY 1"
+        ))?;
         dump.details.extend((!names.is_empty()).then(|| (format!("{PARTIAL_KEY_PREFIX}{database}"), names)));
     }
     Ok(())
@@ -286,8 +293,11 @@ impl PgCaveats {
 mod tests {
     #[test]
     fn an_option_is_selective_unless_it_is_known_to_leave_nothing_out() {
-        let is_selective = |words: &str| super::is_selective(&Vec::from_iter(words.split(' ').map(str::to_owned)));
-        for words in ["--exclude-table-data log", "--exclude-table-d=log", "-Os", "-B", "--section=pre-data", "--new"] {
+        let is_selective =
+            |words: &str| super::is_selective(&Vec::from_iter(words.split(' ').map(str::to_owned)));
+        for words in
+            ["--exclude-table-data log", "--exclude-table-d=log", "-Os", "-B", "--section=pre-data", "--new"]
+        {
             assert!(is_selective(words), "{words}");
         }
         assert!(!is_selective("--no-owner -Ox -Etest --lock-wait-timeout 5s --role=saver"));

@@ -175,16 +175,24 @@ fn load_command(
     at_option: &str,
     snapshot_list: &SnapshotList,
 ) -> Option<String> {
-    let mut attachments =
-        snapshot_list.snapshots.iter().filter(|one| job.uses_snapshot(one.id)).flat_map(|one| &one.attachments);
-    let binlog_option = if attachments.any(|dump| dump.name == name && has_log(dump)) { at_option } else { "" };
+    let mut attachments = snapshot_list
+        .snapshots
+        .iter()
+        .filter(|one| job.uses_snapshot(one.id))
+        .flat_map(|one| &one.attachments);
+    let binlog_option =
+        if attachments.any(|dump| dump.name == name && has_log(dump)) { at_option } else { "" };
     if let FindingCause::DatabasesMissing { snapshot, databases }
     | FindingCause::DatabaseExists { snapshot, absent: databases } = problem
         && !databases.is_empty()
     {
         let only_options: String =
             databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
-        return Some(format!("lifeboat database restore {} {}{only_options}{binlog_option}", snapshot.short(), shell(name)));
+        return Some(format!(
+            "lifeboat database restore {} {}{only_options}{binlog_option}",
+            snapshot.short(),
+            shell(name)
+        ));
     }
     let has_wal = |one: &&Snapshot| one.attachments.iter().any(|dump| dump.name == name && has_window(dump));
     if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses_snapshot(one.id)).find(has_wal) {

@@ -91,7 +91,15 @@ impl<'a> DumpLoader<'a> {
         safeguards: &'a Safeguards,
     ) -> Self {
         let (printed_warnings, accounts, is_own_server) = Default::default();
-        Self { browse_context, snapshot, safeguards, is_trusted: OnceCell::new(), printed_warnings, accounts, is_own_server }
+        Self {
+            browse_context,
+            snapshot,
+            safeguards,
+            is_trusted: OnceCell::new(),
+            printed_warnings,
+            accounts,
+            is_own_server,
+        }
     }
 
     /// Refuses an action that must not run. Every action passes this check; callers also run it in advance, so that a
@@ -247,9 +255,12 @@ impl<'a> DumpLoader<'a> {
                     self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
                 }
                 (StdoutHandling::Server, _) => {
-                    let live: LiveServer = serde_json::from_str(&self.run_checked(command, environment, None)?.text())
-                        .map_err(|error| LoadError::failed(format!("cannot tell which server this is: {error}")))?;
-                    self.is_own_server.set(action.origin.as_ref().is_some_and(|origin| live.is_origin(origin)));
+                    let live: LiveServer =
+                        serde_json::from_str(&self.run_checked(command, environment, None)?.text()).map_err(
+                            |error| LoadError::failed(format!("cannot tell which server this is: {error}")),
+                        )?;
+                    self.is_own_server
+                        .set(action.origin.as_ref().is_some_and(|origin| live.is_origin(origin)));
                 }
                 (StdoutHandling::UncheckedSqlite, _) => {
                     let output = self.run_checked(command, environment, None);

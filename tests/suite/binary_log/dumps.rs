@@ -102,23 +102,29 @@ fn a_password_does_not_turn_verification_off_and_the_jobs_options_reach_every_cl
     assert!(shop.run(elsewhere, 1).stderr.contains("SSL"));
 }
 
-pub(super) fn mysql(bin: &Path, dir: &Path) -> Server {
-    let dir = directory(dir);
-    let server = || {
-        let mut command = Command::new(bin.join("mysqld"));
-        command
-            .args(["--no-defaults", "--user=nobody", &format!("--datadir={}", text(&dir.join("data")))])
-            .env("TMPDIR", &dir);
-        command
-    };
-    let (mut install, mut command) = (server(), server());
-    install.arg("--initialize-insecure");
-    succeed(install);
-    command.args(["--skip-networking", "--mysqlx=OFF", &format!("--socket={}", text(&dir.join("s")))]);
-    Server::start(&dir, command, || asking(bin, &dir, "DO 1"))
+fn mysqld(bin: &Path, dir: &Path) -> Command {
+    let mut command = Command::new(bin.join("mysqld"));
+    command
+        .args(["--no-defaults", "--user=nobody", &format!("--datadir={}", text(&dir.join("data")))])
+        .env("TMPDIR", dir);
+    command
 }
 
-pub(super) fn asking(bin: &Path, dir: &Path, sql: &str) -> Command {
+pub fn mysql(bin: &Path, dir: &Path) -> Server {
+    let dir = directory(dir);
+    let mut install = mysqld(bin, &dir);
+    install.arg("--initialize-insecure");
+    succeed(install);
+    mysql_start(bin, &dir)
+}
+
+pub fn mysql_start(bin: &Path, dir: &Path) -> Server {
+    let mut command = mysqld(bin, dir);
+    command.args(["--skip-networking", "--mysqlx=OFF", &format!("--socket={}", text(&dir.join("s")))]);
+    Server::start(dir, command, || asking(bin, dir, "DO 1"))
+}
+
+pub fn asking(bin: &Path, dir: &Path, sql: &str) -> Command {
     let mut command = client(bin, &dir.join("s"));
     command.args(["-e", sql]);
     command

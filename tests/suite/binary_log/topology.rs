@@ -70,7 +70,11 @@ fn a_replay_has_the_servers_settings_and_passes_what_is_done_to_an_ignored_table
     shop.run(RESTORE, 0);
     assert_eq!(shop.ask("SHOW TABLES FROM copy; SELECT MAX(id) FROM copy.orders"), "orders\n53");
     shop.ask("CREATE VIEW shop.v AS SELECT n FROM shop.log; CREATE TABLE shop.kept LIKE shop.log; INSERT INTO shop.orders VALUES (54)");
-    let said = shop.run(RESTORE, 3).stderr;
+    let refused = shop.run(RESTORE, 1).stderr;
+    assert!(refused.contains("nothing was replaced") && refused.contains("--accept"), "{refused}");
+    assert_eq!(shop.ask("SELECT MAX(id) FROM copy.orders"), "53");
+    shop.run("database restore main --at latest --only shop --as beside", 3);
+    let said = shop.run(&format!("{RESTORE} --accept"), 3).stderr;
     assert!(
         said.contains("1 transaction was skipped") && said.contains("shop.kept is not recovered"),
         "{said}"
@@ -115,7 +119,7 @@ fn a_view_that_stays_as_in_the_dump_and_a_database_that_stays_empty_are_named() 
     shop.run("database restore main --only shop --replace", 0);
     shop.run(RESTORE, 0);
     shop.ask("CREATE OR REPLACE VIEW shop.v AS SELECT n + 1 AS n FROM archive.t");
-    let said = shop.run(RESTORE, 3).stderr;
+    let said = shop.run(RESTORE, 1).stderr;
     assert!(said.contains("1 transaction was skipped"), "{said}");
 
     shop.ask("INSERT INTO archive.t VALUES (2); INSERT INTO shop.orders SELECT n FROM archive.t; CREATE DATABASE later");
@@ -144,7 +148,7 @@ fn mysql_goes_on_after_each_view_that_it_cannot_create() {
         "USE shop; CREATE VIEW a AS SELECT n FROM blog.t; INSERT INTO t VALUES (1); INSERT INTO t VALUES (2); FLUSH LOGS;
         CREATE VIEW b AS SELECT n FROM blog.t; INSERT INTO t VALUES (4); CREATE VIEW c AS SELECT n FROM blog.t",
     );
-    let done = run(&world, &Vec::from_iter(RESTORE.split(' ')));
+    let done = run(&world, &Vec::from_iter(RESTORE.split(' ').chain(["--accept"])));
     assert!(done.status == Some(3) && done.stderr.contains("3 transactions were skipped"), "{done:?}");
     assert_eq!(ask("SELECT SUM(n) FROM copy.t").trim(), "7");
 }

@@ -38,19 +38,18 @@ impl MysqlCorpus {
         );
     }
 
-    pub(super) fn the_privileges_on_other_databases_are_unchanged(&self) {
+    pub(super) fn revoked_privileges_stay_revoked(&self) {
         self.ask(
             r"CREATE DATABASE wiki; CREATE DATABASE pay_roll; CREATE TABLE pay_roll.t(n INT); CREATE USER ann;
             GRANT SELECT ON wiki.* TO ann; GRANT SELECT ON `pay\_roll`.* TO ann; GRANT INSERT ON pay_roll.t TO ann",
         );
         self.back_up("databases = ['wiki', 'pay_roll']", 0);
-        let saved = self.ask("SHOW GRANTS FOR ann; REVOKE ALL, GRANT OPTION FROM ann");
+        let left = self.ask("REVOKE ALL, GRANT OPTION FROM ann; SHOW GRANTS FOR ann");
         self.restore(&["--only", "wiki", "--replace"], 0);
-        let granted = self.ask("SHOW GRANTS FOR ann");
-        assert!(granted.contains("wiki") && !granted.contains("roll"), "{granted}");
-        self.restore(&["--only", "pay_roll", "--replace"], 0);
-        let granted =
-            self.ask("SHOW GRANTS FOR ann; DROP USER ann; DROP DATABASE wiki; DROP DATABASE pay_roll");
-        assert!(saved.lines().all(|line| granted.contains(line)), "{granted}");
+        self.restore(&["--replace"], 0);
+        assert_eq!(
+            self.ask("SHOW GRANTS FOR ann; DROP USER ann; DROP DATABASE wiki; DROP DATABASE pay_roll"),
+            left
+        );
     }
 }

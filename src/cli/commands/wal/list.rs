@@ -121,8 +121,11 @@ fn table(archives: &[WalArchiveRow]) -> TextTable {
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), format::timestamp);
     for archive in archives {
         let job = archive.job.as_deref().unwrap_or_default();
-        let name =
-            archive.host.as_ref().zip(archive.name.as_ref()).map(|(host, name)| format!("{host}/{job}/{name}"));
+        let name = archive
+            .host
+            .as_ref()
+            .zip(archive.name.as_ref())
+            .map(|(host, name)| format!("{host}/{job}/{name}"));
         let pending = archive.pending.iter().map(|name| format!("{name} (may still be uploading)"));
         let changes = archive.server_changes.iter().map(ToString::to_string);
         let gaps: Vec<String> = archive.gaps.iter().cloned().chain(pending).chain(changes).collect();

@@ -32,7 +32,8 @@ impl LoadPlanner<'_> {
 
     /// Creates the roles in `file` that the server lacks: all of them, or those that a selection of `dumps` needs.
     fn postgres_roles(&self, file: &AttachedFile, dumps: &[&AttachedFile]) -> PlanAction {
-        let create = self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &[flag(self.is_selection())]));
+        let create =
+            self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &[flag(self.is_selection())]));
         if !self.is_selection() {
             let title = "create the roles that the server lacks, unless the dump is of this server";
             return self.action(LoadTask::Roles, title.into(), &[LoadTask::Preflight], vec![create]);
@@ -53,7 +54,8 @@ impl LoadPlanner<'_> {
 
     /// Creates the roles and tablespaces that the server lacks for `dumps`.
     pub(super) fn postgres_globals(&self, dumps: &[&AttachedFile]) -> Vec<PlanAction> {
-        let roles = self.files("globals").next().map(|file| self.with_origin(self.postgres_roles(file, dumps)));
+        let roles =
+            self.files("globals").next().map(|file| self.with_origin(self.postgres_roles(file, dumps)));
         let tablespaces = self.files("tablespaces").next().filter(|_| !self.target.is_drill()).map(|file| {
             let mut commands = Vec::new();
             if self.target.host.is_none() {
@@ -81,7 +83,12 @@ impl LoadPlanner<'_> {
             self.files("globals").next().filter(|_| !self.target.is_drill() && !self.is_selection())?;
         let command = self.with_input(file, self.server_script(&[COMPARE_ROLES], &[ROLE_KEPT_WARNING]));
         let title = "compare existing roles with the dump";
-        Some(self.with_origin(self.action(LoadTask::CompareRoles, title.into(), &[LoadTask::Roles], vec![command])))
+        Some(self.with_origin(self.action(
+            LoadTask::CompareRoles,
+            title.into(),
+            &[LoadTask::Roles],
+            vec![command],
+        )))
     }
 }
 

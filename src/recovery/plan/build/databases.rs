@@ -58,12 +58,17 @@ pub(super) fn refuse_ambiguous(
     }
     let snapshot = spec.parse::<SnapshotName>().ok().filter(|_| component.kind == KIND && !names.is_empty());
     let Some(snapshot) = snapshot else { return Ok(()) };
-    let known = name::dumped(context.indexed.repository(), &snapshot, &SnapshotFilter::default(), context.now)?;
+    let known =
+        name::dumped(context.indexed.repository(), &snapshot, &SnapshotFilter::default(), context.now)?;
     // Only a plan for the running system prefers this host's snapshots.
-    let own_hosts = if context.file.target.kind == TargetKind::RunningSystem { context.own_hosts } else { &[] };
+    let own_hosts =
+        if context.file.target.kind == TargetKind::RunningSystem { context.own_hosts } else { &[] };
     names.into_iter().try_for_each(|typed| {
         let resolved = name::resolve_job(typed, known.clone(), own_hosts);
-        resolved.map(drop).map_err(|error| PlanError::Component { component: title.to_owned(), why: format!("{error} in `only`") })
+        resolved.map(drop).map_err(|error| PlanError::Component {
+            component: title.to_owned(),
+            why: format!("{error} in `only`"),
+        })
     })
 }
 

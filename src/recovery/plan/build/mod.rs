@@ -237,7 +237,8 @@ fn add_sandbox_steps(
 
 /// The snapshot name that the plan file gives for `component`.
 fn spec_of(file: &PlanFile, component: &ComponentSpec) -> String {
-    let spec = component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into());
+    let spec =
+        component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into());
     databases::narrowed_snapshot(component, &spec).unwrap_or(spec)
 }
 

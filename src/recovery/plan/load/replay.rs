@@ -78,7 +78,8 @@ impl DumpLoader<'_> {
             && !replay.may_fall_short;
         match problems {
             Some(why) if is_swapped_in && !accepts_errors => {
-                Err(LoadError::failed(format!("{why}; nothing was replaced")).with_cause(FailureCause::Differs))
+                Err(LoadError::failed(format!("{why}; nothing was replaced"))
+                    .with_cause(FailureCause::Differs))
             }
             problems => Ok(problems.map_or(LoadOutcome::Done, LoadOutcome::FellShort)),
         }

@@ -64,7 +64,9 @@ impl ProjectRescue {
 
     /// Fails if a server's data directory would be emptied, although its dump lacks what the job leaves out.
     fn refuse_unsaved_rows(&self, snapshot: &Snapshot) -> Result<(), String> {
-        for (container, top) in self.record.dumped.iter().filter(|(_, top)| !self.layout.has_server(&top.path)) {
+        for (container, top) in
+            self.record.dumped.iter().filter(|(_, top)| !self.layout.has_server(&top.path))
+        {
             let data = self.layout.destination_of(&self.record, &top.path);
             let is_partial = |dump: &&Attachment| {
                 dump.details.get("container") == Some(container)
