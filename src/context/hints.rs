@@ -47,6 +47,7 @@ use recovery::plan::packages::install_command;
 use recovery::rescue::error::RescueError;
 use recovery::runbook::error::RunbookError;
 
+use crate::consent::ITEMS_SHOWN;
 use crate::exit::Failure;
 
 /// The next step after a restore has found damage.
@@ -242,7 +243,13 @@ impl From<&PlanError> for Failure {
                      or device node, or apply the plan on a terminal"
                 ),
             }),
-            PlanError::UnconfirmedSystem { machine, .. } => {
+            PlanError::UnconfirmedSystem { machine, unsaved, .. } => {
+                let shown = unsaved.iter().take(ITEMS_SHOWN).cloned().collect();
+                let failure = if unsaved.is_empty() {
+                    failure
+                } else {
+                    failure.with_unsaved(unsaved.len() as u64, shown)
+                };
                 failure.hint(format!("to allow it, add --confirm {machine}, or run it on a terminal"))
             }
             PlanError::Busy(_) => {

@@ -101,6 +101,10 @@ impl Operator for ConsoleOperator {
     }
 
     fn confirm_system(&self, machine: &str, changes: &[String]) -> bool {
+        // The program that reads the JSON, such as a runbook, has the keyboard.
+        if self.output.json && !self.output.console.can_ask() {
+            return false;
+        }
         let _guard = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let changes: String = changes.iter().map(|change| format!("  {}\n", escape::text(change))).collect();
         let machine = escape::text(machine);

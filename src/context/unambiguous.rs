@@ -104,3 +104,17 @@ pub fn refuse_guessed_host(
     Err(Failure::usage(format!("this host has no such snapshot, and {name} could be {names}"))
         .hint("name the host whose files are to be restored here"))
 }
+
+/// Fails if `name` names no host, but means `chosen` of another one, which is about to be forgotten or rewritten.
+pub fn refuse_other_host(
+    name: &SnapshotName,
+    filter: &SnapshotFilter,
+    chosen: &Snapshot,
+) -> Result<(), Failure> {
+    if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || filter.is_own(chosen) {
+        return Ok(());
+    }
+    let full_name = SnapshotName { host: Some(chosen.host.clone()), ..name.clone() };
+    Err(Failure::usage(format!("this host has no snapshot {name}"))
+        .hint(format!("that of {} is {full_name}", chosen.host)))
+}

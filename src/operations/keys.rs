@@ -62,6 +62,11 @@ pub fn remove(
             removed => Failure::from(&error)
                 .hint(format!("key slots removed before the failure: {}", removed.join(", "))),
         })?;
+        if keyring.origin() == name {
+            context.output.warning(&format!(
+                "{name} was the key in use: this machine needs another one for its next backup"
+            ));
+        }
         let kits = kit::record_slot_removal(name, context);
         kits.iter().for_each(|kit| context.output.warning(&kit.text));
         removal.kits.extend(kits);

@@ -256,9 +256,10 @@ fn restore(
         }
         return Ok(None);
     }
-    let confirmed = match request.unattended {
-        true => unattended::confirmations(&request.confirm, &hosts, context)?,
-        false => request.confirm.clone(),
+    let confirmed = if request.unattended {
+        unattended::confirmations(&request.confirm, &hosts, context)?
+    } else {
+        request.confirm.clone()
     };
     if scope.target == Path::new("/") {
         mark_recovered(context)?;

@@ -41,12 +41,12 @@ fn files_of_a_running_server_are_never_replaced_and_its_logs_are() {
         assert!(refused.stderr.contains(&why) && refused.stderr.contains("database restore"), "{refused:?}");
         assert_eq!(read(), ["newer"; 3]);
     }
-    let run = world.run(&["restore", &format!("{place}/error.log"), "--in-place"]);
+    let run = world.run(&["restore", &format!("{place}/error.log"), "--in-place", "--yes"]);
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_eq!(read(), ["newer", "newer", "old"]);
     server.kill().unwrap();
     server.wait().unwrap();
-    assert_eq!(world.run(&["restore", &place, "--in-place"]).status, Some(0));
+    assert_eq!(world.run(&["restore", &place, "--in-place", "--yes"]).status, Some(0));
     assert_eq!(read(), ["old"; 3]);
 }
 
@@ -61,7 +61,8 @@ fn a_running_redis_keeps_its_dump_but_not_everything_beside_it() {
     put("newer");
     let mut server = idle_server_process(&world, "redis-server", &data);
     for (name, status, text) in [("dump.rdb", 1, "newer"), ("notes", 0, "old")] {
-        let run = world.run(&["restore", &format!("latest:{}/{name}", data.display()), "--in-place"]);
+        let run =
+            world.run(&["restore", &format!("latest:{}/{name}", data.display()), "--in-place", "--yes"]);
         assert_eq!(run.status, Some(status), "{run:?}");
         assert_eq!(fs::read_to_string(data.join(name)).unwrap(), text);
     }
@@ -141,7 +142,8 @@ fn a_server_is_found_by_the_links_in_its_data_directory() {
         assert!(run.status == Some(1) && run.stderr.contains("is using"), "{name}: {run:?}");
         assert_eq!(fs::read_to_string(place(name)).unwrap(), "newer");
     }
-    let run = world.run(&["restore", &format!("latest:{}", text(&world.path("unrelated"))), "--in-place"]);
+    let run =
+        world.run(&["restore", &format!("latest:{}", text(&world.path("unrelated"))), "--in-place", "--yes"]);
     assert_eq!(run.status, Some(0), "{run:?}");
     server.kill().unwrap();
     server.wait().unwrap();
@@ -423,7 +425,7 @@ fn a_running_executable_is_replaced() {
     end.write_all_at(b"newer", 19 << 20).unwrap();
     drop(end);
     let mut running = Command::new(&program).arg("600").spawn().unwrap();
-    let run = world.run(&["restore", &format!("latest:{}", text(&program)), "--in-place"]);
+    let run = world.run(&["restore", &format!("latest:{}", text(&program)), "--in-place", "--yes"]);
     running.kill().unwrap();
     running.wait().unwrap();
     assert_eq!(run.status, Some(0), "{run:?}");

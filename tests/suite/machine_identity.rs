@@ -271,21 +271,17 @@ fn a_host_with_only_backdated_snapshots_is_rescued_but_not_reported_as_complete(
 }
 
 #[test]
-fn latest_of_another_host_comes_with_the_command_for_this_machine() {
+fn latest_means_this_host_although_another_has_a_newer_snapshot() {
     let site = Site::new();
     site.back_up(&[], "admin", "own", "--quiet");
-    site.back_up(&[], "one", "theirs", "--host web1");
-    let run = site.ends(0, &format!("cat latest:{}", site.file()));
-    let command = run.stderr.split_once("this machine: lifeboat ").unwrap().1.trim();
-    assert_eq!((run.stdout.as_str(), site.ends(0, command).stdout.as_str()), ("theirs", "own"));
     fs::write(site.0.path("data/only"), "theirs").unwrap();
     site.back_up(&[], "one", "theirs", "--host web1");
+    assert_eq!(site.ends(0, &format!("cat latest:{}", site.file())).stdout, "own");
     let only = site.ends(0, &format!("cat latest:{}", site.0.path("data/only").display()));
-    assert!(!only.stderr.contains("warning"), "{only:?}");
-    for line in
-        ["protect latest", "protect latest --release", "forget latest --dry-run", "diff latest~1 latest"]
-    {
-        assert!(site.ends(0, line).stderr.contains("this machine: lifeboat"), "{line}");
+    assert!(only.stdout == "theirs" && only.stderr.contains("of web1"), "{only:?}");
+    for line in ["protect latest", "protect latest --release", "forget latest --dry-run", "ls latest"] {
+        let run = site.ends(0, line);
+        assert!(!run.stdout.contains("web1") && !run.stderr.contains("web1"), "{line}: {run:?}");
     }
 }
 

@@ -57,6 +57,28 @@ fn what_a_private_home_has_protected_stays_private_wherever_it_is_restored() {
 
 #[test]
 #[ignore = "system"]
+fn what_was_closed_after_the_backup_is_reopened_only_with_consent_and_only_as_far_as_it_was_saved() {
+    run_script(
+        r#"chmod 755 .; setfacl -bR files; mv files/payroll/list files/payroll/old; chmod -R a+rX files; $LB backup files
+        echo pay > files/payroll/list; chmod 644 files/payroll/list; chmod 700 files/payroll
+        $LB restore latest --in-place && exit 1 || test $? = 13; test $(stat -c %a files/payroll) = 700
+        $LB restore latest --in-place --yes; test $(stat -c %a files/payroll) = 755; test -z "$(readers files)""#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_user_gives_nothing_to_a_shared_group_that_another_group_had() {
+    run_script(
+        r#"chmod 755 .; setfacl -bR files; chmod 755 files/payroll; chown 41001:41005 files/payroll/list; chmod 640 files/payroll/list
+        $LB backup files; mkdir out; cp $LB lb; chown -R 41001 out repo identity state cache
+        setpriv --reuid 41001 --regid 100 --clear-groups ./lb restore latest:$PWD/files --target out
+        test $(stat -c %g:%a out/payroll/list) = 100:600"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
 fn a_missing_owner_never_passes_to_the_account_with_its_number() {
     run_script(
         r#"setfacl -bR files; chown -R anna files/payroll; chmod 4700 files/payroll/list; $LB backup files; accounts bob=41001

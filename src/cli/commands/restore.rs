@@ -113,7 +113,7 @@ pub struct Args {
     #[arg(long)]
     pub in_place: bool,
 
-    /// Overwrite contents that no snapshot has, without asking
+    /// Overwrite contents that no snapshot has, and reopen what was closed since the backup, without asking
     #[arg(long, short, conflicts_with = "to_device")]
     pub yes: bool,
 

@@ -5,6 +5,7 @@ use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::selection::{FilterArgs, select};
+use context::unambiguous::refuse_other_host;
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
@@ -124,7 +125,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = browse_context.repository.repository();
     let selected = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
     refuse_protected(repository, &selected)?;
-    let all_snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
+    let list = SnapshotList::read_for(repository.client(), repository.keyring(), &args.snapshots)?;
+    let filter = FilterArgs::default().preferring_this_machine(context, repository);
+    for name in args.snapshots.iter().filter(|_| !args.exclude.is_empty()) {
+        refuse_other_host(name, &filter, &list.choose(name, &filter, context.clock.now())?.snapshot)?;
+    }
+    let all_snapshots = list.snapshots;
     let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
     let changes = RewriteOptions {
         exclude: args.exclude.iter().map(|pattern| config::excludes::anchor_typed(pattern, &[])).collect(),
@@ -255,7 +261,8 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
     }
     if document.has_removed() {
         text.push_str(
-            "the next `lifeboat prune` deletes the removed data; copies in other repositories keep it\n",
+            "the next `lifeboat prune` deletes the removed data, unless a snapshot that was not rewritten has it too; \
+             copies in other repositories keep it\n",
         );
     }
     if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }

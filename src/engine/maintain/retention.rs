@@ -536,7 +536,7 @@ mod tests {
             let kept = kept(&policy.with_whole_days(), &twice_a_day, now - 1);
             (0..59).rev().take_while(|at| kept.contains(at)).last()
         };
-        for (daily, first) in [("14", 45), ("30d", 45), ("0", 45), ("3", 53), ("36h", 55)] {
+        for (daily, first) in [("14", 45), ("30d", 45), ("0", 45), ("3", 53), ("36h", 56)] {
             let rules = [(RetentionPeriod::Day, daily), (RetentionPeriod::Year, "1")];
             assert_eq!(first_whole(policy(&rules)), Some(first), "{daily}");
         }

@@ -8,9 +8,9 @@ use crate::filter::FilterError;
 use crate::repo::tree::lookup::MissingPath;
 use crate::restore::cold::ColdCounts;
 use crate::restore::guard::RestoreRefusal;
-use crate::restore::guard::unsaved::UnsavedFiles;
 use crate::restore::source::SourceError;
-use crate::sys::error::SysError;
+use crate::sys::error::{SysError, show_path};
+use crate::sys::exact_path::bytes_of;
 use crate::text::format::pluralize;
 
 /// A database that a program is using.
@@ -24,6 +24,40 @@ pub struct DatabaseInUse {
     pub description: String,
     /// The action that the user must take before the file can be restored.
     pub hint: String,
+}
+
+/// What a restore would undo at its target although no snapshot has it, by full paths.
+#[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.summary())]
+pub struct UnsavedFiles {
+    /// The files whose contents no snapshot is known to have.
+    pub overwritten: Vec<PathBuf>,
+    /// The entries that were closed to other accounts after the backup.
+    pub reopened: Vec<PathBuf>,
+}
+
+impl UnsavedFiles {
+    pub fn count(&self) -> u64 {
+        (self.overwritten.len() + self.reopened.len()) as u64
+    }
+
+    /// A line for each entry.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        let show = |path: &PathBuf| show_path(bytes_of(path));
+        let reopened = self.reopened.iter().map(move |path| format!("{} (permissions)", show(path)));
+        self.overwritten.iter().map(show).chain(reopened)
+    }
+
+    fn summary(&self) -> String {
+        let clause = |paths: &[PathBuf], [one, many]: [&str; 2], rest: &str| {
+            (!paths.is_empty()).then(|| format!("{} {rest}", pluralize(paths.len() as u64, one, many)))
+        };
+        let clauses = [
+            clause(&self.overwritten, ["file has", "files have"], "contents that no snapshot has"),
+            clause(&self.reopened, ["entry", "entries"], "would be opened to other accounts again"),
+        ];
+        Vec::from_iter(clauses.into_iter().flatten()).join(", and ")
+    }
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -79,6 +79,7 @@ impl RestoreRun<'_> {
         self.make_writable();
         self.delete();
         self.apply_case_renames();
+        self.apply_closures();
         self.check_stopped()?;
         self.make_dirs();
         self.check_stopped()?;

@@ -5,6 +5,7 @@
 //! for cold packs and for the author's privileges need the whole tree too.
 
 pub(super) mod case_folding;
+mod closures;
 mod copies;
 pub(super) mod directories;
 pub(super) mod extraneous;
@@ -32,7 +33,7 @@ use crate::restore::guard::inodes::ProtectedInodes;
 use crate::restore::guard::trust::{AuthorTrust, WithheldFeatures};
 use crate::restore::guard::{RestoreGuards, RestoreRefusal};
 use crate::restore::options::{RestoreOptions, RestoreSelection};
-use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItem, PlanItems};
+use crate::restore::plan::items::{CaseRename, Closure, Deletion, EntryAction, PlanItem, PlanItems};
 use crate::restore::plan::owners::OwnerResolver;
 use crate::restore::plan::schedule::{BlockRef, FetchSchedule};
 use crate::restore::plan::walk::{RestoreDraft, RestorePlanner};
@@ -58,6 +59,9 @@ pub struct RestorePlan {
     pub(in crate::restore) schedule: FetchSchedule,
     pub(in crate::restore) deletions: Vec<Deletion>,
     pub(in crate::restore) case_renames: Vec<CaseRename>,
+    pub(in crate::restore) closures: Vec<Closure>,
+    /// The items that other accounts cannot read now, and can afterwards.
+    pub(in crate::restore) reopened: Vec<u32>,
     /// The files for the receipt, by item number.
     pub(in crate::restore) receipt_files: SpillVec<(u32, ReceiptHash)>,
     /// Item numbers of (log, database) for each database being updated.
@@ -185,6 +189,8 @@ pub fn plan(
         schedule,
         deletions,
         case_renames: draft.case_renames,
+        closures: draft.closures,
+        reopened: draft.reopened,
         receipt_files: draft.receipt_files,
         database_logs: draft.database_logs,
         root: root.filter(|_| creates_target),

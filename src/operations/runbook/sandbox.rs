@@ -219,7 +219,7 @@ fn remove(sandbox: &Sandbox, run_dir: &Path, copy: &DisposableCopy) -> Result<()
         return Err("a real restore has used that directory since".into());
     }
     if let Some(foreign) = copy.remove(&dir).map_err(|error| chain(&error))? {
-        let path = escape::path(&sandbox.dir.join(foreign));
+        let path = escape::path(sandbox.dir.join(foreign));
         return Err(format!(
             "the drill has removed its own files, but {path} was saved or changed by something else"
         ));

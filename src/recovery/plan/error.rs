@@ -59,7 +59,7 @@ pub enum PlanError {
     #[error("overwriting {disk} was not confirmed")]
     Unconfirmed { disk: String, image: Option<String> },
     #[error("changing the running system of {machine} was not confirmed:\n  {}", changes.join("\n  "))]
-    UnconfirmedSystem { machine: String, changes: Vec<String> },
+    UnconfirmedSystem { machine: String, changes: Vec<String>, unsaved: Vec<String> },
     #[error("the sandbox {what}")]
     Sandbox { what: String },
     #[error("the plan has no step, component or group {name:?}")]

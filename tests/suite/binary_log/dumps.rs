@@ -195,6 +195,6 @@ fn an_account_that_the_server_ignores_is_named_and_costs_no_backup() {
     );
     assert!(shop.run("backup db", 0).stderr.contains("'old'@'web1.example.com'"));
     shop.ask("DROP USER app@localhost");
-    shop.run("database restore main --replace", 0);
-    assert_eq!(shop.ask("SELECT host FROM mysql.user WHERE user = 'app'"), "localhost");
+    let restored = shop.run("database restore main --replace", 0);
+    assert!(restored.stderr.contains("stay dropped: app@localhost"), "the dump has it: {restored:?}");
 }

@@ -9,8 +9,6 @@ use engine::restore::error::RestoreError;
 use engine::restore::guard::unsaved::Clearance;
 use engine::restore::plan::RestorePlan;
 use engine::restore::repository::RepositorySource;
-use engine::sys::error::show_path;
-use engine::sys::exact_path::bytes_of;
 
 use crate::cli::commands::restore::Args;
 
@@ -36,14 +34,14 @@ pub(super) fn clear(
     }
     let question = Question {
         summary: unsaved.to_string(),
-        items: unsaved.0.iter().take(ITEMS_SHOWN).map(|path| show_path(bytes_of(path))).collect(),
-        total: unsaved.0.len() as u64,
-        prompt: "Overwrite, and lose those contents?",
+        items: unsaved.lines().take(ITEMS_SHOWN).collect(),
+        total: unsaved.count(),
+        prompt: "Restore, and lose those changes?",
         option: "--yes",
     };
     consent::require(context, &question).map_err(|failure| {
         let failure = failure.with_unsaved(question.total, question.items.clone());
-        if args.delete {
+        if args.delete || unsaved.overwritten.is_empty() {
             failure
         } else {
             failure.add_hint("with --overwrite keep-both, both versions are kept")

@@ -3,6 +3,8 @@
 //! A home of mode 0700 protects files of mode 0644. If they are restored without that directory, or below one that is
 //! open now, the protection is gone. The topmost restored entries then take it over: they lose the permissions of others,
 //! and those of their group unless that could reach them before.
+//!
+//! A restore may also reopen a directory that was closed after the backup. What the snapshot lacks there is closed likewise.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -14,6 +16,7 @@ use crate::restore::plan::items::EntryOwner;
 use crate::restore::plan::owners::OwnerResolver;
 use crate::sys::file::absolute;
 use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
+use crate::sys::stat::Stat;
 
 /// Who can reach the entries of a directory, besides root and the owners of the directories on the way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +29,18 @@ enum Audience {
 }
 
 impl Audience {
+    /// The permission bits by which an entry of the group `gid` is open to those who were not of the `earlier` audience.
+    fn new_access(self, earlier: Self, gid: impl FnOnce() -> u32) -> u32 {
+        if earlier == Self::Everyone || self == Self::Nobody || self == earlier {
+            return 0;
+        }
+        match gid() {
+            0 => 0o007,
+            gid if earlier == Self::Group(gid) => 0o007,
+            _ => 0o077,
+        }
+    }
+
     /// Who of them can also pass a directory with this mode and group. Root's group counts as root.
     fn through(self, mode: u32, gid: impl FnOnce() -> u32) -> Self {
         match self {
@@ -38,10 +53,11 @@ impl Audience {
     }
 }
 
-/// Who could reach the entries of a directory when they were saved, and who can at the target.
+/// Who could reach the entries of a directory when they were saved, and who can at the target before and after the restore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Audiences {
     saved: Audience,
+    before: Audience,
     here: Audience,
 }
 
@@ -70,21 +86,16 @@ impl Audiences {
         let here = directories
             .iter()
             .rfold(Audience::Everyone, |above, dir| above.through(dir.mode(), || dir.gid()));
-        Ok(Self { saved, here })
+        Ok(Self { saved, before: here, here })
     }
 
     /// Takes from `entry` the permissions that would give access to somebody new. True if it had any.
     pub fn confine(self, entry: &mut TreeEntry, owners: &OwnerResolver) -> bool {
-        let Self { saved, here } = self;
-        if saved == Audience::Everyone
-            || here == Audience::Nobody
-            || saved == here
-            || entry.kind == EntryKind::Symlink
-        {
-            return false;
-        }
-        let new_access = if saved == Audience::Group(local_gid(entry, owners)) { 0o007 } else { 0o077 };
-        if entry.mode & new_access == 0 {
+        // With an ACL, the group's bits stand for further accounts.
+        let has_acl = || entry.xattrs.iter().any(|(name, _)| name == ACCESS_ACL);
+        let gid = || if has_acl() { u32::MAX } else { local_gid(entry, owners) };
+        let new_access = self.here.new_access(self.saved, gid);
+        if entry.mode & new_access == 0 || entry.kind == EntryKind::Symlink {
             return false;
         }
         entry.mode = mode_without_acl(entry.mode, &entry.xattrs) & !new_access;
@@ -92,20 +103,37 @@ impl Audiences {
         true
     }
 
-    /// The audiences inside the directory `entry`, which was saved with `saved_mode`. `kept` is the mode and group of an
-    /// existing directory that the restore leaves as it is.
+    /// The audiences inside the directory `entry`, which was saved with `saved_mode`. It may be `existing` at the target,
+    /// and the restore may leave that as it is.
     pub(in crate::restore) fn inside(
         self,
         (entry, saved_mode): (&TreeEntry, u32),
-        kept: Option<(u32, u32)>,
+        (existing, is_left_alone): (Option<&Stat>, bool),
         owners: &OwnerResolver,
     ) -> Self {
-        let gid = || local_gid(entry, owners);
-        let here = match kept {
-            Some((mode, gid)) => self.here.through(mode, || gid),
-            None => self.here.through(entry.mode, gid),
-        };
-        Self { saved: self.saved.through(saved_mode, gid), here }
+        let unchanged_gid =
+            existing.filter(|_| is_left_alone || !owners.restores_owners()).map(|stat| stat.gid);
+        let mode = existing.filter(|_| is_left_alone).map_or(entry.mode, |stat| stat.mode12);
+        let here = self.here.through(mode, || unchanged_gid.unwrap_or_else(|| local_gid(entry, owners)));
+        let before = existing.map_or(here, |stat| self.before.through(stat.mode12, || stat.gid));
+        Self { saved: self.saved.through(saved_mode, || local_gid(entry, owners)), before, here }
+    }
+
+    /// Whether no other account can reach the directory after the restore.
+    pub(in crate::restore) fn is_private(self) -> bool {
+        self.here == Audience::Nobody
+    }
+
+    /// Whether the restore opens the directory to somebody who cannot reach it now.
+    pub(in crate::restore) fn is_reopened(self) -> bool {
+        self.here.new_access(self.before, || 0) != 0
+    }
+
+    /// The mode that keeps those people from `stat`, an entry that the snapshot lacks; `None` if it has that.
+    pub(in crate::restore) fn closed_mode(self, stat: &Stat) -> Option<u32> {
+        let new_access = self.here.new_access(self.before, || stat.gid);
+        (stat.mode12 & new_access != 0 && stat.kind != EntryKind::Symlink)
+            .then_some(stat.mode12 & !new_access)
     }
 }
 
@@ -134,11 +162,14 @@ mod tests {
             (Nobody, Everyone, 0o700),
         ] {
             let mut entry = TreeEntry::minimal(b"a", EntryKind::Dir, 0o755, (5, 7), Timestamp::default());
-            let (audiences, case) = (Audiences { saved, here }, format!("{saved:?} {here:?}"));
+            let (audiences, case) = (Audiences { saved, before: here, here }, format!("{saved:?} {here:?}"));
             assert_eq!(audiences.confine(&mut entry, &owners), expected != 0o755, "{case}");
             assert_eq!(entry.mode, expected, "{case}");
             let mut child = TreeEntry::minimal(b"b", EntryKind::File, 0o644, (5, 7), Timestamp::default());
-            assert!(!audiences.inside((&entry, 0o755), None, &owners).confine(&mut child, &owners), "{case}");
+            assert!(
+                !audiences.inside((&entry, 0o755), (None, false), &owners).confine(&mut child, &owners),
+                "{case}"
+            );
         }
     }
 }

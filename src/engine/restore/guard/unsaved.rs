@@ -4,6 +4,7 @@
 //! plan replaces. That a chunk is in the index proves nothing, because the next `prune` may delete it. So a file counts
 //! as saved only if a snapshot has the same contents, at the file's own path or at the path that it is restored from.
 //!
+//! Likewise, a restore in place needs consent to reopen what somebody has closed to other accounts since the backup.
 //! What `delete` removes is not examined: that option asks for exactly that.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -16,9 +17,10 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::host_matches;
 use crate::repo::snapshot::choose::{SnapshotList, series};
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
-use crate::restore::error::RestoreError;
+use crate::restore::error::{RestoreError, UnsavedFiles};
 use crate::restore::execute::verify::{has_chunk, has_contents, has_holes};
 use crate::restore::plan::RestorePlan;
+use crate::restore::plan::items::is_device;
 use crate::restore::previous::remnants::has_only_snapshot_data;
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::{PackRef, RestoreSource};
@@ -28,7 +30,6 @@ use crate::sys::error::SysResult;
 use crate::sys::exact_path::{bytes_of, path_of};
 use crate::sys::parallel;
 use crate::sys::stat::Stat;
-use crate::text::format::pluralize;
 
 /// The newest snapshots that are searched in any case. Of the older ones, only those that followed a file's last change are.
 const NEWEST_SEARCHED: usize = 32;
@@ -40,18 +41,14 @@ pub struct Clearance {
     identical: Vec<u32>,
 }
 
-/// The files at a target whose contents no snapshot is known to have, by their full paths.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} contents that no snapshot has", pluralize(.0.len() as u64, "file has", "files have"))]
-pub struct UnsavedFiles(pub Vec<PathBuf>);
-
 impl Clearance {
     /// For a restore that a person, or an option that asks for exactly that, has allowed to overwrite files.
     pub fn by_consent() -> Self {
         Self { identical: Vec::new() }
     }
 
-    /// Fails with [`RestoreError::Unsaved`] unless the snapshots of `hosts` have everything that `plan` overwrites.
+    /// Fails with [`RestoreError::Unsaved`] unless the snapshots of `hosts` have everything that `plan` overwrites,
+    /// and it reopens nothing.
     pub fn if_saved(
         source: &RepositorySource<'_>,
         plan: &RestorePlan,
@@ -82,10 +79,13 @@ impl Clearance {
         if interrupt.is_set() {
             return Err(RestoreError::Interrupted);
         }
-        if pending.is_empty() {
+        if pending.is_empty() && plan.reopened.is_empty() {
             return Ok(Self { identical });
         }
-        Err(UnsavedFiles(pending.into_keys().map(|item| full_path(plan, item)).collect()).into())
+        let reopened = plan.reopened.iter().filter(|item| !pending.contains_key(item));
+        let reopened = reopened.map(|item| full_path(plan, *item)).collect();
+        let overwritten = pending.into_keys().map(|item| full_path(plan, item)).collect();
+        Err(UnsavedFiles { overwritten, reopened }.into())
     }
 
     pub(in crate::restore) fn is_identical(&self, item: u32) -> bool {
@@ -96,7 +96,7 @@ impl Clearance {
 enum FileVerdict {
     /// It has the contents that would be restored.
     Identical,
-    /// It has no contents of its own: it is empty, a special file, or what an interrupted restore has left.
+    /// It has no contents of its own: it is empty, a pipe or socket, or what an interrupted restore has left.
     Expendable,
     /// It differs or cannot be read, and was modified at this time.
     Different(Timestamp),
@@ -124,6 +124,7 @@ fn examine(source: &dyn RestoreSource, plan: &RestorePlan, item: u32, interrupt:
     match stat.kind {
         EntryKind::File if stat.size > 0 => {}
         EntryKind::Symlink => return different(stat.mtime),
+        kind if is_device(kind) && kind != items.get(item).kind => return different(stat.mtime),
         _ => return FileVerdict::Expendable,
     }
     // Of several hard links, the first has the chunks.

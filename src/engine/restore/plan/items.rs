@@ -419,3 +419,11 @@ pub(crate) struct CaseRename {
     pub current_name: Vec<u8>,
     pub new_name: Vec<u8>,
 }
+
+/// An entry at the target that the snapshot does not have, and that gets a narrower mode.
+#[derive(Clone, Debug)]
+pub(crate) struct Closure {
+    pub parent: u32,
+    pub name: Vec<u8>,
+    pub mode: u32,
+}

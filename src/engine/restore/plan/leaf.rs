@@ -171,7 +171,7 @@ impl RestorePlanner<'_> {
         }
         let reason = "a non-empty directory is in the way";
         if !self.options.delete {
-            return Some(format!("{reason}; --delete would remove it"));
+            return Some(format!("{reason}; move it away, and restore again"));
         }
         let is_removable = self.is_dir_removable(frame, dir, &entry.name);
         (!is_removable).then(|| format!("{reason}, and it contains excluded files; move it away"))

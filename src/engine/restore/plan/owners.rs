@@ -118,6 +118,16 @@ impl OwnerResolver {
         ))
     }
 
+    /// True if `entry` cannot get its group, and gets this user's instead, which is not a private one of the user's name.
+    pub(crate) fn passes_to_shared_group(&self, entry: &TreeEntry) -> bool {
+        if self.can_chown || self.policy.mode == OwnerMode::None {
+            return false;
+        }
+        let (uid, gid) = process::uid_and_gid();
+        self.local_id(AclAccount::Group(entry.gid), entry.group.as_deref()).unwrap_or(entry.gid) != gid
+            && self.names.group_name(gid).is_some_and(|group| Some(group) != self.names.user_name(uid))
+    }
+
     /// The id that the policy or the `name` gives to `account`; `None` if only its number is left to go by.
     fn local_id(&self, account: AclAccount, name: Option<&str>) -> Option<u32> {
         let (table, number) = match account {

@@ -116,7 +116,7 @@ impl RestorePlanner<'_> {
                     Audiences::of((root, above), parent.parent().unwrap_or(target), &self.resolver, read)?;
                 let saved_mode = directory.mode;
                 self.draft.confined_count += u64::from(outside.confine(directory, &self.resolver));
-                Ok(outside.inside((directory, saved_mode), None, &self.resolver))
+                Ok(outside.inside((directory, saved_mode), (None, false), &self.resolver))
             }
             Some(_) => Ok(Audiences::of((root, names), target, &self.resolver, read)?),
             None => Ok(Audiences::of((root, above), target, &self.resolver, read)?),

@@ -19,7 +19,7 @@ use crate::restore::guard::trust::{REMOVED_KEY_WARNING, WithheldFeatures};
 use crate::restore::options::OverwriteMode;
 use crate::restore::options::{FileSample, RestoreOptions};
 use crate::restore::plan::items::{
-    CaseRename, Deletion, EntryAction, EntryOwner, PlanItems, ROOT, is_device,
+    CaseRename, Closure, Deletion, EntryAction, EntryOwner, PlanItems, ROOT, is_device,
 };
 use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::owners::OwnerResolver;
@@ -83,6 +83,9 @@ pub(crate) struct RestoreDraft {
     pub is_single_file: bool,
     /// Number of entries that lose permissions, because the directories that protected them are not restored.
     pub confined_count: u64,
+    pub closures: Vec<Closure>,
+    /// The items that other accounts cannot read now, and can afterwards.
+    pub reopened: Vec<u32>,
 }
 
 /// An existing directory at the target.
@@ -297,8 +300,14 @@ impl<'a> RestorePlanner<'a> {
     fn add_warnings(&mut self) {
         if self.draft.confined_count > 0 {
             self.draft.warnings.push(format!(
-                "{} closed to other accounts: a private directory above was the protection, and is not restored",
+                "{} closed to other accounts: the private directory or the group that was the protection is not restored",
                 pluralize(self.draft.confined_count, "entry is", "entries are")
+            ));
+        }
+        if !self.draft.closures.is_empty() {
+            self.draft.warnings.push(format!(
+                "{} closed to other accounts: the snapshot has no copy, and reopens a directory above",
+                pluralize(self.draft.closures.len() as u64, "entry is", "entries are")
             ));
         }
         self.draft
@@ -381,22 +390,29 @@ impl<'a> RestorePlanner<'a> {
         }
         let (saved_mode, selected) = (entry.mode, verdict == SelectionMatch::Selected);
         let is_left_alone = is_dir && (scope.is_ancestor || !selected) && existing.is_some();
-        // An entry that is open at its own place has been opened on purpose.
-        let is_open = |stat: &Stat| stat.mode12 & 0o007 != 0 && self.is_in_place;
-        if !is_left_alone && !existing.as_ref().is_some_and(is_open) {
-            self.draft.confined_count += u64::from(frame.audiences.confine(&mut entry, &self.resolver));
+        if !is_left_alone {
+            self.confine(frame, &mut entry, existing.as_ref());
         }
+        let item = self.draft.items.len();
+        let reopens = !is_left_alone
+            && dir.as_ref().zip(existing.as_ref()).is_some_and(|found| self.reopens(frame, &entry, found));
         if is_dir {
-            let inner = self.plan_dir(&entry, frames, existing, (scope, selected))?;
-            return Ok(inner.map(|inner| {
-                let kept = inner.stat.as_ref().filter(|_| is_left_alone).map(|stat| (stat.mode12, stat.gid));
-                PlanFrame {
-                    audiences: frame.audiences.inside((&entry, saved_mode), kept, &self.resolver),
-                    ..inner
-                }
-            }));
+            let first_deletion = self.draft.deletions.len();
+            let Some(mut inner) = self.plan_dir(&entry, frames, existing, (scope, selected))? else {
+                return Ok(None);
+            };
+            let existing = (inner.stat.as_ref(), is_left_alone);
+            inner.audiences = frame.audiences.inside((&entry, saved_mode), existing, &self.resolver);
+            self.plan_closures(&inner, first_deletion);
+            self.draft.reopened.extend(reopens.then_some(item));
+            return Ok(Some(inner));
         }
         self.plan_leaf(frame, &entry, dir.as_ref(), existing.clone(), scope.is_ancestor)?;
+        let is_restored =
+            |action| !matches!(action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost);
+        self.draft
+            .reopened
+            .extend((reopens && is_restored(self.draft.items.get(item).action)).then_some(item));
         if let Some(dir) =
             dir.filter(|_| self.options.overwrite == OverwriteMode::KeepBoth && !scope.is_ancestor)
         {

@@ -14,6 +14,7 @@ use engine::sys::journal::Journal;
 use engine::sys::lock::{FileLock, FileLockError};
 use engine::sys::parallel::lock;
 use engine::sys::process;
+use engine::text::format;
 use machine::action::{ActionOperation, DiskBindings};
 
 use crate::plan::apply::context::ApplyContext;
@@ -277,9 +278,13 @@ impl<'a> RunSession<'a> {
         let mut changes = changes::changes(context.plan);
         let needs_confirmation = !changes.is_empty();
         changes.retain(|_| self.history.steps.is_empty());
+        let mut unsaved = Vec::new();
         for step in &context.plan.content.steps {
             if !is_confirmed && self.selected.contains(&step.id) && !is_done(&self.progress, &step.id) {
-                changes.extend(unsaved::describe(context, step)?);
+                let Some(found) = unsaved::find(context, step)? else { continue };
+                let lines = Vec::from_iter(found.lines());
+                changes.push(format!("LOSES CHANGES, because {found}: {}", format::paths(&lines)));
+                unsaved.extend(lines);
             }
         }
         if changes.is_empty() {
@@ -287,7 +292,7 @@ impl<'a> RunSession<'a> {
         }
         let asked_at = Instant::now();
         if !is_confirmed && !context.operator.confirm_system(machine, &changes) {
-            return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned(), changes });
+            return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned(), changes, unsaved });
         }
         let waited_seconds = if is_confirmed { 0.0 } else { asked_at.elapsed().as_secs_f64() };
         self.history.waited_seconds += waited_seconds;

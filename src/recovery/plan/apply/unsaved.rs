@@ -4,13 +4,12 @@
 //! again before the user is asked.
 
 use engine::repo::snapshot::listing;
-use engine::restore::error::RestoreError;
+use engine::restore::error::{RestoreError, UnsavedFiles};
 use engine::restore::guard::RestoreGuards;
 use engine::restore::guard::unsaved::Clearance;
 use engine::restore::plan::{RestorePlan, plan as plan_restore};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::process;
-use engine::text::{escape, format};
 
 use crate::plan::apply::context::ApplyContext;
 use crate::plan::apply::housekeeping;
@@ -29,8 +28,8 @@ pub(super) fn clear_if_saved(
     Clearance::if_saved(source, planned, &hosts, context.interrupt)
 }
 
-/// A line for the confirmation if `step` overwrites unsaved contents, and the plan has no key that allows it.
-pub(super) fn describe(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option<String>, PlanError> {
+/// What `step` would undo although no snapshot has it, unless the plan has a key that allows that.
+pub(super) fn find(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option<UnsavedFiles>, PlanError> {
     let StepWork::Files(files) = &step.work else { return Ok(None) };
     let journal_dir = housekeeping::restore_journal_dir(context.state_dir, &context.plan.id);
     let options =
@@ -54,10 +53,7 @@ pub(super) fn describe(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Op
         plan_restore(&source, &origin_of(&snapshot)?, &options, guards, context.monitor, context.interrupt);
     match planned.and_then(|planned| clear_if_saved(context, &source, &planned)) {
         Ok(_) => Ok(None),
-        Err(RestoreError::Unsaved(unsaved)) => {
-            let paths: Vec<String> = unsaved.0.iter().map(escape::path).collect();
-            Ok(Some(format!("DESTROYS the only copy of {}", format::paths(&paths))))
-        }
+        Err(RestoreError::Unsaved(unsaved)) => Ok(Some(unsaved)),
         Err(source) => Err(PlanError::Restore { component: step.component.clone(), source }),
     }
 }

@@ -46,7 +46,7 @@ pub(crate) fn lifeboat_arguments(
 pub(super) fn consent_option(action: &StepAction) -> Option<String> {
     match action {
         StepAction::Restore(_) => Some("--yes".to_owned()),
-        StepAction::Rescue(_) => Some(confirm_option()),
+        StepAction::Rescue(_) | StepAction::Plan(_) => Some(confirm_option()),
         _ => None,
     }
 }

@@ -1,0 +1,87 @@
+//! Applies `guard::audience` while planning: to restored entries, and to those that the snapshot lacks in a directory
+//! that gets the wider mode that it once had.
+
+use std::collections::HashSet;
+
+use crate::repo::tree::{EntryKind, TreeEntry};
+use crate::restore::execute::run::RestoreRun;
+use crate::restore::plan::items::Closure;
+use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
+use crate::sys::dir::DirHandle;
+use crate::sys::stat::Stat;
+use crate::sys::target::attributes::FileAttributes;
+
+impl RestorePlanner<'_> {
+    /// Takes from `entry` the permissions that would give access to somebody who had none when it was saved.
+    pub(super) fn confine(&mut self, frame: &PlanFrame, entry: &mut TreeEntry, existing: Option<&Stat>) {
+        // An entry that is open at its own place has been opened on purpose.
+        let is_open = self.is_in_place && existing.is_some_and(|stat| stat.mode12 & 0o007 != 0);
+        let mut is_confined = !is_open && frame.audiences.confine(entry, &self.resolver);
+        let keeps_group = |stat: &Stat| {
+            stat.gid == entry.gid
+                && (entry.kind == EntryKind::Dir || (stat.size, stat.mtime) == (entry.size, entry.mtime))
+        };
+        let only_for_group = entry.mode & 0o070 & !(entry.mode << 3);
+        if only_for_group != 0
+            && self.resolver.passes_to_shared_group(entry)
+            && !existing.is_some_and(keeps_group)
+        {
+            (entry.mode, is_confined) = (entry.mode & !only_for_group, true);
+        }
+        self.draft.confined_count += u64::from(is_confined);
+    }
+
+    /// Whether `entry` lets others read `stat` in `dir`, which is at its own place and was closed to them after the backup.
+    pub(super) fn reopens(
+        &self,
+        frame: &PlanFrame,
+        entry: &TreeEntry,
+        (dir, stat): (&DirHandle, &Stat),
+    ) -> bool {
+        // A restore keeps its files private until they are complete, and so does `mktemp`.
+        let is_unfinished = self.previous_journal.is_some() || stat.kind == EntryKind::File && stat.size == 0;
+        let gained = entry.mode & !stat.mode12 & if entry.gid == 0 { 0o004 } else { 0o044 };
+        gained != 0
+            && self.is_in_place
+            && entry.kind == stat.kind
+            && !is_unfinished
+            && !frame.audiences.is_private()
+            && dir.capabilities().keeps_metadata()
+    }
+
+    /// Plans the closures in the directory of `frame`, whose deletions begin at `first_deletion`.
+    pub(super) fn plan_closures(&mut self, frame: &PlanFrame, first_deletion: usize) {
+        // An interrupted restore has closed the directories itself.
+        if !frame.audiences.is_reopened() || self.previous_journal.is_some() {
+            return;
+        }
+        // A directory that cannot be listed is reported for its entries.
+        let Ok(Some(dir)) = self.open(frame.existing.as_ref()) else { return };
+        let deletions = self.draft.deletions[first_deletion..].iter().filter(|one| one.components.is_empty());
+        let deleted: HashSet<&Vec<u8>> = deletions.map(|one| &one.name).collect();
+        for name in dir.read_names().unwrap_or_default().into_iter().map(|listed| listed.name) {
+            if !frame.entries.has(&name)
+                && !deleted.contains(&name)
+                && let Some(mode) =
+                    dir.stat_child(&name).ok().and_then(|stat| frame.audiences.closed_mode(&stat))
+            {
+                self.draft.closures.push(Closure { parent: frame.item, name, mode });
+            }
+        }
+    }
+}
+
+impl RestoreRun<'_> {
+    /// A directory in which that fails keeps its mode.
+    pub(in crate::restore) fn apply_closures(&self) {
+        let mut dirs = self.dirs();
+        for Closure { parent, name, mode } in &self.plan.closures {
+            let attributes =
+                FileAttributes { mode12: Some(*mode), keep_setid: true, ..FileAttributes::default() };
+            let errors = dirs
+                .get(*parent)
+                .map_or_else(|error| vec![error], |dir| dir.set_child_attributes(name, &attributes));
+            errors.iter().filter(|error| !error.is_not_found()).for_each(|error| self.fail(*parent, error));
+        }
+    }
+}
