@@ -79,6 +79,20 @@ fn postgres_gives_its_roles_only_to_another_server() {
     expect(&restore(&world, &["--replace", "--only", "shop", "--table", "t"]), 0, "stay revoked");
     assert_eq!(access(&own.dir), "0 f f f t 7");
 
+    pg_query(
+        &own.dir,
+        "shop",
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t TO app USING (false)",
+    );
+    expect(&restore(&world, &["--replace"]), 0, "row security hides in public.t");
+    expect(&restore(&world, &["--only", "shop", "--as", "copy"]), 0, "stay revoked");
+    for database in ["shop", "copy"] {
+        let facts = "SELECT concat_ws(' ', (SELECT count(*) FROM t), (SELECT count(*) FROM pg_policy),
+            has_table_privilege('intern', 't', 'SELECT'), has_database_privilege('intern', current_database(), 'CONNECT'))";
+        let seen = pg_query(&own.dir, database, &format!("SET ROLE app; {facts}"));
+        assert_eq!(seen.lines().last(), Some("0 1 f f"), "{database}");
+    }
+
     let own = start(moved(&world, own));
     expect(&restore(&world, &["--replace", "--to", text(&own.dir)]), 0, "");
     assert_eq!(access(&own.dir), "0 f f f t 7");

@@ -202,6 +202,7 @@ impl LoadPlanner<'_> {
             .with_env("OCCUPANT", self.existing_data_policy())
             // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
             .with_env("IS_COPY", flag(stage.name != stage.source))
+            .with_env("ORIGINAL", if stage.name == stage.source { "" } else { &stage.source })
     }
 
     /// Like `server_script`, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
@@ -280,9 +281,10 @@ impl LoadPlanner<'_> {
         PlanAction { origin: Some(Box::new(self.origin("system_identifier"))), ..action }
     }
 
-    /// Keeps `action`, which puts a database in place, from granting what the own server has revoked in the live one.
+    /// Keeps `action`, which puts a database in place, from granting what the own server has revoked in the live one,
+    /// or in the original of a copy.
     fn keeping_revocations(&self, action: PlanAction) -> PlanAction {
-        if self.target.replace { self.with_origin(action) } else { action }
+        if self.target.replace || self.target.rename.is_some() { self.with_origin(action) } else { action }
     }
 
     /// Prints 1 if the server has the database `name` or, for one that is not swapped, anything in it.

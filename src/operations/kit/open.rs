@@ -191,7 +191,7 @@ pub(crate) fn read_manifest(dir: &Path, context: &Context) -> Result<KitManifest
     if !path.exists() {
         let urls = urls.ok_or_else(|| {
             Failure::usage(format!("there is no kit in {}", escape::path(dir)))
-                .hint("specify the kit's directory, or the repository with --repo")
+                .hint("unpack the archive with `tar xf`, and specify the kit's directory; or specify the repository with --repo")
         })?;
         return Ok(KitManifest { urls, ..KitManifest::default() });
     }

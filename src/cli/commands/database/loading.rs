@@ -146,7 +146,7 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>)
     }
     // Servers report "already exists" for a conflicting object when a database is loaded in place.
     if cause == Some(FailureCause::Exists) || failure.message().contains("already exists") {
-        let advice = "--to loads the dump elsewhere; --replace replaces the existing data after the new data \
+        let advice = "--as with an unused name or --to loads the dump elsewhere; --replace replaces the existing data after the new data \
                    is loaded and verified";
         return Some(advice.into());
     }

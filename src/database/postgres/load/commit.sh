@@ -14,8 +14,8 @@ elif is_held && [ "${loaded:-$old}" != "$old" ]; then
   status=$?
   case $status:$accept in 0:* | "$FLAWED":1 | "$NO_EXTENSION":1) drop_all "$loaded" || exit 1 ;; esac
   exit $status
-elif [ "$OCCUPANT" = replace ] && [ "${loaded:-$old}" != "$old" ]; then
-  revocations=$(revoking "$name") || exit 1
+elif { [ "$OCCUPANT" = replace ] || [ -n "${ORIGINAL:-}" ]; } && [ "${loaded:-$old}" != "$old" ]; then
+  revocations=$(revoking "$name" && revoking "${ORIGINAL:-}") || exit 1
   said=$([ -z "$revocations" ] || printf '%s\n' "$revocations" | sql "$loaded" 2>&1) || fail 1 "$said"
   tell_of_revoked "$said"
 fi

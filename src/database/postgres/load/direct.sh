@@ -63,7 +63,7 @@ published() {
 commit() {
   spaces=$2
   prepare
-  unpublished=$(published) && revocations=$(revoking "$FINAL") || exit 1
+  unpublished=$(published) && revocations=$(revoking "$FINAL" && revoking "${ORIGINAL:-}") || exit 1
   said=$({ loading "${1:+\\set ON_ERROR_STOP 0 \\set ON_ERROR_ROLLBACK on}" "$revocations COMMIT; SELECT 'lifeboat: committed' WHERE NOT :ERROR;" |
     sql "$FINAL" | grep -x 'lifeboat: committed'; } 2>&1) || {
     # Nothing was loaded, so --accept must not pass over this.
