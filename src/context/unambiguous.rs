@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use engine::browse::browse_context::BrowseContext;
+use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::KIND_DATABASE;
 use engine::repo::snapshot::choose::SnapshotList;
@@ -105,16 +106,29 @@ pub fn refuse_guessed_host(
         .hint("name the host whose files are to be restored here"))
 }
 
-/// Fails if `name` names no host, but means `chosen` of another one, which is about to be forgotten or rewritten.
-pub fn refuse_other_host(
-    name: &SnapshotName,
-    filter: &SnapshotFilter,
+/// Fails unless `name` leaves no doubt about the host and job of `chosen`, which is about to be forgotten or rewritten.
+pub fn refuse_guess(
+    repository: &Repository,
+    (name, filter): (&SnapshotName, &SnapshotFilter),
     chosen: &Snapshot,
 ) -> Result<(), Failure> {
-    if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || filter.is_own(chosen) {
+    if matches!(name.base, SnapshotSelector::Id(_)) {
         return Ok(());
     }
-    let full_name = SnapshotName { host: Some(chosen.host.clone()), ..name.clone() };
-    Err(Failure::usage(format!("this host has no snapshot {name}"))
-        .hint(format!("that of {} is {full_name}", chosen.host)))
+    if name.host.is_none() && !filter.is_own(chosen) {
+        let full_name = SnapshotName { host: Some(chosen.host.clone()), ..name.clone() };
+        return Err(Failure::usage(format!("this host has no snapshot {name}"))
+            .hint(format!("that of {} is {full_name}", chosen.host)));
+    }
+    let hosts = std::slice::from_ref(&chosen.host);
+    let list = SnapshotList::read_hosts(repository.client(), repository.keyring(), hosts)?;
+    let fitting = list.snapshots.iter().filter(|one| one.host == chosen.host && name.admits(one));
+    let jobs: BTreeSet<&String> = fitting.filter_map(|one| one.job.as_ref()).collect();
+    if jobs.len() < 2 {
+        return Ok(());
+    }
+    let names =
+        jobs.into_iter().map(|job| SnapshotName { job: Some(job.clone()), ..name.clone() }.to_string());
+    Err(Failure::usage(format!("{name} could be any of {}", Vec::from_iter(names).join(", ")))
+        .hint("name the job, or the snapshot's id"))
 }

@@ -62,6 +62,11 @@ fn what_was_closed_after_the_backup_is_reopened_only_with_consent_and_only_as_fa
         r#"chmod 755 .; setfacl -bR files; mv files/payroll/list files/payroll/old; chmod -R a+rX files; $LB backup files
         echo pay > files/payroll/list; chmod 644 files/payroll/list; chmod 700 files/payroll
         $LB restore latest --in-place && exit 1 || test $? = 13; test $(stat -c %a files/payroll) = 700
+        chmod 600 files/payroll/old; echo more >> files/payroll/old
+        for how in never if-newer keep-both; do
+            $LB restore latest --in-place --overwrite $how; test $(stat -c %a files/payroll) = 700
+        done
+        test $(stat -c %a files/payroll/old.restored-*) = 600
         $LB restore latest --in-place --yes; test $(stat -c %a files/payroll) = 755; test -z "$(readers files)""#,
     );
 }

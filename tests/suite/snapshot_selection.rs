@@ -127,6 +127,9 @@ fn this_host_and_the_path_narrow_a_name_before_the_date_does() {
     put_back(0);
     assert!(expect(&world, 2, &["forget", "latest"]).stderr.contains("latest@db1"));
     expect(&world, 2, &["rewrite", "latest", "--exclude", "*.sql"]);
+    assert!(
+        expect(&world, 2, &["forget", "latest@web1"]).stderr.contains("latest@web1/files, latest@web1/logs")
+    );
     backup("of web2", &["--host", "web2"]);
     assert!(put_back(2).stderr.contains("latest@web1, latest@web2"));
 

@@ -5,7 +5,7 @@ use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::selection::{FilterArgs, select};
-use context::unambiguous::refuse_other_host;
+use context::unambiguous::refuse_guess;
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
@@ -128,7 +128,11 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let list = SnapshotList::read_for(repository.client(), repository.keyring(), &args.snapshots)?;
     let filter = FilterArgs::default().preferring_this_machine(context, repository);
     for name in args.snapshots.iter().filter(|_| !args.exclude.is_empty()) {
-        refuse_other_host(name, &filter, &list.choose(name, &filter, context.clock.now())?.snapshot)?;
+        refuse_guess(
+            repository,
+            (name, &filter),
+            &list.choose(name, &filter, context.clock.now())?.snapshot,
+        )?;
     }
     let all_snapshots = list.snapshots;
     let remake_context = remake::RemakeContext::of(&browse_context, context.clock);

@@ -8,7 +8,7 @@ use config::values::parse_snapshot;
 use context::Context;
 use context::exit::Failure;
 use context::selection::FilterArgs;
-use context::unambiguous::refuse_other_host;
+use context::unambiguous::refuse_guess;
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::time::Timestamp;
@@ -340,7 +340,7 @@ fn plan_named(
             }
             (Err(error), _) => return Err(error.into()),
         };
-        refuse_other_host(&parsed, &filter, &target)?;
+        refuse_guess(repository, (&parsed, &filter), &target)?;
         refuse_protected(target.id, target.id.short())?;
         let verdicts = vec![RetentionDecision { id: target.id, is_forgotten: true, reason: "named".into() }];
         let (job, host, sources) = (target.job.clone(), target.host.clone(), target.sources.clone());

@@ -8,6 +8,7 @@ use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::items::Closure;
 use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
 use crate::sys::dir::DirHandle;
+use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
 use crate::sys::stat::Stat;
 use crate::sys::target::attributes::FileAttributes;
 
@@ -29,6 +30,15 @@ impl RestorePlanner<'_> {
             (entry.mode, is_confined) = (entry.mode & !only_for_group, true);
         }
         self.draft.confined_count += u64::from(is_confined);
+        // Whoever keeps the existing files keeps their protection too, also for a copy beside one. An interrupted restore
+        // has closed the directories itself.
+        if let Some(stat) = existing.filter(|stat| stat.kind == entry.kind && self.previous_journal.is_none())
+            && self.options.overwrite.may_keep()
+            && entry.mode & !stat.mode12 & 0o055 != 0
+        {
+            entry.mode = mode_without_acl(entry.mode, &entry.xattrs) & (stat.mode12 | !0o077);
+            entry.xattrs.retain(|(name, _)| name != ACCESS_ACL);
+        }
     }
 
     /// Whether `entry` lets others read `stat` in `dir`, which is at its own place and was closed to them after the backup.
