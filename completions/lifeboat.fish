@@ -402,7 +402,6 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l system -d 'The cluster\'s system identifier [default: read from the data directory, which is the working directory]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l key -d 'Use the key that `database restore --standby` has written to this file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -677,7 +676,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "list" -d 'List key slots: name, role, label, and what opens them'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "add" -d 'Add a key or passphrase that opens the repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it no longer opens the repository, and its future snapshots are invalid'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it cannot read new backups, and its future snapshots are invalid'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "rotate" -d 'Give the repository new keys for everything that is stored from now on'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "passwd" -d 'Change a passphrase'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "export" -d 'Write the repository\'s own private keys to a file, for recovery with standard tools'
@@ -750,7 +749,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l not-stolen -d 'Only remove the slot: the key was replaced, and everything that it signed and stored remains valid'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l not-stolen -d 'Only remove the slot, and do not rotate: the key was replaced, and everything that it signed and stored remains valid'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l json -d 'Print only a single JSON document on standard output'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
@@ -1504,6 +1503,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l force -d 'Replace the output file, whatever it holds'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-luks-headers -d 'Include LUKS headers (needs an --output directory and --with-secrets)'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-secrets -d 'Include password hashes, container environment variables and files with secrets'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l json -d 'Print only a single JSON document on standard output'
@@ -1602,7 +1602,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s t -l targe
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l to-file -d 'Restore a single file under this name' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l to-device -d 'Write a saved disk, or an image file, onto this block device' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l confirm -d 'Confirm that the device may be overwritten, by `serial:…`, `wwn:…` or /dev/…' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l overwrite -d 'How to treat files that already exist' -r -f -a "never\t'Keep them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l overwrite -d 'How to treat files that already exist, without asking' -r -f -a "never\t'Keep them'
 if-newer\t'Replace them only if the snapshot\'s version is newer'
 keep-both\t'Keep them, and restore each version that differs beside its file, as NAME.restored-DATE.EXT'
 if-changed\t'Replace them unless they are identical: files not known to be unchanged since their backup or restore are compared by content'
@@ -1636,7 +1636,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l unambiguous -d 'For runbooks: fail if the snapshot\'s name could mean several hosts or jobs'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l in-place -d 'Restore to the original location'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s y -l yes -d 'Overwrite newer files without asking'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s y -l yes -d 'Overwrite contents that no snapshot has, and reopen what was closed since the backup, without asking'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s n -l dry-run -l plan -d 'Show the plan, and restore nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l verify -d 'Read every restored file and compare it with the repository\'s checksums'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l delete -d 'Delete entries at the target that are not in the snapshot'
@@ -1684,6 +1684,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l wipe -d 'Ov
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l replace -d 'Roll back compose projects that have data on this machine to their snapshots, and LOSE newer data'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l take-over -d 'Afterwards, give this machine the host\'s name, and resume its backups, schedule and alarms'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s n -l dry-run -d 'Show the plan, and restore nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l unattended -d 'For runbooks: change this machine without --confirm, unless that overwrites files'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l restart -d 'Start over instead of continuing an interrupted rescue'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l json -d 'Print only a single JSON document on standard output'
@@ -1886,6 +1887,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l force -d 'Replace the output file, whatever it holds'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l json -d 'Print only a single JSON document on standard output'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s q -l quiet -d 'Print only warnings and errors'
@@ -2147,6 +2149,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l force -d 'Replace the output file, whatever it holds'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l json -d 'Print only a single JSON document on standard output'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
@@ -2154,7 +2157,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -s I -l input -d 'Set an input; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l mode -d 'Run it for real, or as a drill' -r -f -a "live\t'A real run'
-drill\t'A rehearsal: messages say so, and in schema 2 it skips steps that can change something'"
+drill\t'A rehearsal: messages say so, and it skips steps that can change something'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l reason -d 'The reason for starting another run, for the journal and the report' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l as -d 'Your name (default: your user name)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
@@ -2349,6 +2352,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l force -d 'Replace the output file, whatever it holds'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l repository -d 'Compare with the signed journal and approvals in the repository as well'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l json -d 'Print only a single JSON document on standard output'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s q -l quiet -d 'Print only warnings and errors'
@@ -2535,6 +2539,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l fleet -d 'Drill the jobs of the other hosts that [fleet.NAME] covers, in addition to any specified jobs'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l random -d 'Restore a snapshot chosen at random instead of the newest'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l force -d 'Replace the output file, whatever it holds'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l without-cache -d 'Simulate a new machine, without local index and state'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l tool-less -d 'Restore with Python, age and zstd alone, as if there were no Lifeboat'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l boot -d 'Rebuild each host inside QEMU, and boot it without a network; saved disk images are booted too'
@@ -3072,9 +3077,10 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l fleet -d 'Apply the policies of [fleet.NAME] to other hosts, in addition to the policies of any specified jobs'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l force -d 'Also apply the policy to overdue jobs, and to the last snapshots before a source shrank'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l imported -d 'Apply the policy to imported snapshots too, which are otherwise always kept'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l imported -d 'Apply the policy only to imported snapshots, which are otherwise always kept'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s n -l dry-run -d 'Show what would be forgotten, and forget nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l prune -d 'Free the space afterwards, as `lifeboat prune` does'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l yes -d 'Do not ask before forgetting snapshots that a job\'s policy keeps'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l json -d 'Print only a single JSON document on standard output'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
