@@ -143,7 +143,7 @@ fn retagged_snapshots_are_recognized_as_already_copied() {
         assert_eq!(results(&other.copied(&[])), ["present"; 3], "{tag}");
     }
     // A snapshot without some of its files is not the same, and does not displace the copy either.
-    assert_eq!(world.run(&["rewrite", "latest", "--exclude", "changes"]).status, Some(0));
+    assert_eq!(world.run(&["rewrite", "latest@web1", "--exclude", "changes"]).status, Some(0));
     assert_eq!(results(&other.copied(&[])), ["present", "present", "earlier"]);
 }
 
@@ -463,7 +463,7 @@ fn a_rewrite_does_not_displace_the_copies_and_an_explicitly_selected_snapshot_is
     assert_eq!(other.json(&["snapshots", "--json"]), before);
     assert_eq!(world.run(&["protect", "latest"]).status, Some(0));
     other.copied(&[]);
-    assert!(other.run(&["forget", "latest"]).stderr.contains("is protected"));
+    assert!(other.run(&["forget", "latest@web1"]).stderr.contains("is protected"));
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     other.copied(&[]);
     assert_eq!(other.run(&["forget", "latest"]).status, Some(0));

@@ -97,7 +97,10 @@ fn mount_contents(
     indexed: &IndexedRepository,
 ) -> Result<MountContents, Failure> {
     let Some(snapshot_path) = &args.snapshot else {
-        return Ok(MountContents::All(args.filter.preferring_this_machine(context, indexed.repository())));
+        let mut filter = args.filter.preferring_this_machine(context, indexed.repository());
+        // The hosts are directories here, and the link above them leads to the newest snapshot of all.
+        filter.own_hosts.clear();
+        return Ok(MountContents::All(filter));
     };
     let browse_context = BrowseContext {
         repository: indexed,

@@ -128,7 +128,8 @@ impl Scene {
             command.env("SHELL", "/bin/sh").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         // The pipe stays open, because `script` would pass its end on as Ctrl-D.
         let mut keys = child.stdin.take().unwrap();
-        keys.write_all(format!("{answer}\n").repeat(QUESTIONS_MAX).as_bytes()).unwrap();
+        // A command that asks nothing may have ended already.
+        let _ = keys.write_all(format!("{answer}\n").repeat(QUESTIONS_MAX).as_bytes());
         let done = child.wait_with_output().unwrap();
         let stdout = String::from_utf8_lossy(&done.stdout).into_owned();
         Run { status: done.status.code(), stdout, stderr: String::new() }
