@@ -317,7 +317,7 @@ fn replace_commands(
             let id =
                 newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(browse_context, one, path))?;
             Some(format!(
-                "lifeboat restore {id} --target {} --verify{}",
+                "lifeboat restore {id} --target {} --verify --yes{}",
                 shell(&job.target),
                 include_option(path)
             ))
