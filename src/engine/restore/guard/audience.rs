@@ -31,23 +31,23 @@ enum Audience {
 impl Audience {
     /// The permission bits by which an entry of the group `gid` is open to those who were not of the `earlier` audience.
     fn new_access(self, earlier: Self, gid: impl FnOnce() -> u32) -> u32 {
-        if earlier == Self::Everyone || self == Self::Nobody || self == earlier {
+        if earlier == Self::Everyone || self.is_private() || self == earlier {
             return 0;
         }
-        match gid() {
-            0 => 0o007,
-            gid if earlier == Self::Group(gid) => 0o007,
-            _ => 0o077,
-        }
+        if earlier == Self::Group(gid()) { 0o007 } else { 0o077 }
     }
 
-    /// Who of them can also pass a directory with this mode and group. Root's group counts as root.
+    /// A directory of root's group, as Docker makes them, is as private as root's own.
+    fn is_private(self) -> bool {
+        matches!(self, Self::Nobody | Self::Group(0))
+    }
+
+    /// Who of them can also pass a directory with this mode and group.
     fn through(self, mode: u32, gid: impl FnOnce() -> u32) -> Self {
         match self {
             _ if mode & 0o001 != 0 => self,
-            Self::Everyone | Self::Group(_) if mode & 0o010 != 0 => {
-                Some(gid()).filter(|gid| *gid != 0).map_or(Self::Nobody, Self::Group)
-            }
+            Self::Group(0) if mode & 0o010 != 0 => self,
+            Self::Everyone | Self::Group(_) if mode & 0o010 != 0 => Self::Group(gid()),
             _ => Self::Nobody,
         }
     }
@@ -121,7 +121,7 @@ impl Audiences {
 
     /// Whether no other account can reach the directory after the restore.
     pub(in crate::restore) fn is_private(self) -> bool {
-        self.here == Audience::Nobody
+        self.here.is_private()
     }
 
     /// Whether the restore opens the directory to somebody who cannot reach it now.
