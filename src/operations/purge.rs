@@ -3,12 +3,17 @@
 //! `maintain::collect::purge` deletes it, and the repository records until then that a purge is due. This module keeps
 //! an open problem for what that cannot reach: disks that are away, cold storage, and a bucket's old versions.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use context::exit::Failure;
+use context::selection::own_hosts;
 use context::{Context, RepositoryChoice, rotation};
 use engine::maintain::collect::purge::{PurgeOutcome, PurgeReport};
 use engine::maintain::collect::report::{CollectOutcome, CollectReport};
 use engine::repo::open::Repository;
-use engine::text::escape::shell;
+use engine::repo::snapshot::Snapshot;
+use engine::text::escape::{self, shell};
 use engine::text::format;
 use monitoring::health::view::RepositoryView;
 use monitoring::notify::event::EventOutcome;
@@ -45,6 +50,34 @@ pub fn after_rewrite_of_all(
     Ok((!names.is_empty()).then(|| {
         format!("the snapshots on {names} were not rewritten; connect each disk, and run `{command}`")
     }))
+}
+
+/// Names each job of this machine that will save one of the `removed` paths again. They are given with their snapshots, oldest
+/// first; only a job's newest shows what it saves today.
+pub fn saved_again<'s>(
+    context: &Context,
+    removed: impl Iterator<Item = (&'s Snapshot, &'s [String])>,
+) -> Vec<String> {
+    let (Ok(settings), Ok(hosts)) = (context.settings(), own_hosts(context)) else { return Vec::new() };
+    let own = removed.filter(|(snapshot, _)| hosts.contains(&snapshot.host));
+    let newest =
+        BTreeMap::from_iter(own.filter_map(|(snapshot, paths)| Some((snapshot.job.as_ref()?, paths))));
+    let describe = |(name, paths): (&String, &[String])| {
+        let job = settings.job.get(name)?;
+        let rules = job.exclude_rules(&context.environment.home()).ok()?;
+        let is_saved = |path: &Path| {
+            let source = job.sources.iter().find(|source| path.starts_with(source));
+            source.is_some_and(|source| !rules.excludes_directory(path, source))
+                && path.symlink_metadata().is_ok()
+        };
+        let path = paths.iter().find(|path| is_saved(Path::new(path)))?;
+        Some(format!(
+            "the next backup of {} saves {} again; delete it, or add it to the job's `exclude`",
+            escape::text(name),
+            escape::text(path)
+        ))
+    };
+    newest.into_iter().filter_map(describe).collect()
 }
 
 /// Records the result of a prune. Returns a finding for each place that may still have removed data.

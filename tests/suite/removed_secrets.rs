@@ -155,3 +155,17 @@ fn a_removal_that_cannot_rotate_stays_an_open_problem_until_a_rotation() {
     site.ends(0, "key rotate");
     assert!(!site.problems().contains("rotate"));
 }
+
+#[test]
+fn a_rewrite_says_where_the_removed_file_stays() {
+    let site = Site::new("");
+    site.ends(0, "backup --all");
+    let said = site.ends(0, "rewrite latest --exclude secret").stderr;
+    assert!(said.contains("other snapshots, such as") && said.contains("data/secret again"), "{said}");
+
+    fs::write(site.0.path("data/secret"), "another").unwrap();
+    site.ends(0, "backup --all");
+    site.ends(0, "setup --exclude secret --yes");
+    let said = site.ends(0, "rewrite --all --exclude secret --dry-run").stderr;
+    assert!(!said.contains("other snapshots") && !said.contains(" again"), "{said}");
+}

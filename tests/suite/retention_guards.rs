@@ -44,6 +44,8 @@ fn calendar_rules_keep_todays_backups_unless_the_job_sets_keep_within() {
     for (retention, left) in [("keep_yearly = 1", 5), ("keep_yearly = 1, keep_within = '0d'", 3)] {
         let site = Site::new(retention);
         site.back_up("here", 5);
+        // An interval includes its first second, so even `0d` keeps the backups of this one.
+        std::thread::sleep(std::time::Duration::from_secs(1));
         site.on("here", 0, "forget --prune files");
         assert_eq!(site.count(&[]), left, "{retention}");
     }

@@ -332,6 +332,11 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         ));
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
+    options.has_originals = snapshot
+        .machine
+        .as_ref()
+        .zip(indexed.repository().machine_id())
+        .is_some_and(|(it, own)| it.has_identity(&own));
     if indexed.repository().client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }
@@ -406,7 +411,9 @@ fn choose(args: &Args, context: &Context, browse_context: &BrowseContext<'_>) ->
         return selection::choose_own(context, browse_context, (name, path), &args.filter);
     }
     let snapshot = selection::choose_for(context, browse_context, (name, path), &args.filter)?;
-    if is_original_place(args) {
+    // This host's own files may be on a dead file server, where a look at their place never returns.
+    let is_own = selection::own_hosts(context).is_ok_and(|hosts| hosts.contains(&snapshot.host));
+    if !is_own && is_original_place(args) {
         refuse_guessed_host(context, browse_context, (name, path), &args.filter, &snapshot)?;
     }
     Ok(snapshot)

@@ -145,7 +145,13 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     let result = rewrite_each(args, &mut rewriter, &selected, &mut rows);
     let unmatched_patterns = rewriter.unmatched_patterns();
-    let result = result.and_then(|()| rewriter.remaining_links(&selected));
+    let is_other = |one: &&Snapshot| {
+        selected.iter().all(|it| it.id != one.id) && selected.iter().any(|it| it.host == one.host)
+    };
+    let result = result.and_then(|()| {
+        let links = rewriter.remaining_links(&selected)?;
+        Ok((links, rewriter.first_holder(all_snapshots.iter().rev().filter(|_| !args.all).filter(is_other))?))
+    });
     // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
     session.finish();
@@ -163,7 +169,16 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if document.has_removed() {
         health::update_view_or_warn(context, repository, &context.repository(None)?.title());
     }
-    let links = result?;
+    let (links, holder) = result?;
+    if let Some(holder) = holder {
+        context.output.warning(&format!(
+            "other snapshots, such as {}, have the same contents, so no prune deletes them; with --all in place of the names, \
+             every snapshot is rewritten",
+            holder.short()
+        ));
+    }
+    let removed = selected.iter().zip(&document.snapshots).map(|(old, row)| (old, &row.removed.paths[..]));
+    purge::saved_again(context, removed).iter().for_each(|advice| context.output.warning(advice));
     for path in links.iter().take(PATHS_SHOWN) {
         context.output.warning(&format!(
             "{path} is a hard link to an excluded file and keeps its contents; exclude this path too"
@@ -265,8 +280,7 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
     }
     if document.has_removed() {
         text.push_str(
-            "the next `lifeboat prune` deletes the removed data, unless a snapshot that was not rewritten has it too; \
-             copies in other repositories keep it\n",
+            "the next `lifeboat prune` deletes the removed data that no other snapshot has; copies in other repositories keep it\n",
         );
     }
     if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
@@ -278,7 +292,8 @@ fn outcome(context: &Context, args: &Args, document: &RewriteOutput, client: &Cl
     let unmatched = document.unmatched_patterns.join(" ");
     if !unmatched.is_empty() && !is_changed {
         return Err(Failure::usage(format!("nothing in these snapshots matches {unmatched}"))
-            .hint("`lifeboat find` searches all snapshots for a name"));
+            .hint("`lifeboat find` searches all snapshots for a name")
+            .add_hint("if only forgotten snapshots had it, `lifeboat prune --max-unused 0%` deletes all of its data"));
     }
     if !unmatched.is_empty() {
         context.output.warning(&format!("nothing matches {unmatched}"));

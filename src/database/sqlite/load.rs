@@ -19,6 +19,7 @@ const BEGIN_SQLITE: &str = script!("load/begin.sh");
 const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
 
 /// Moves a SQLite file into place, with the old file's owner and mode, or else those recorded in the dump.
+/// `$ORIGINAL` is set if it is a copy of that file.
 /// First the old log is checkpointed into the old file, so that an interruption loses nothing. Then the log
 /// is removed, because it would otherwise be applied to the new file.
 const PLACE_SQLITE: &str = script!("load/place.sh");
@@ -80,15 +81,19 @@ impl LoadPlanner<'_> {
         }
         let program = sqlite(&[]).argv.remove(0);
         let place_args: [&str; 5] = [&temp_path, path, detail("owner"), detail("mode"), &program];
+        // Below another root, the file is no copy.
+        let original = Some(detail("path")).filter(|original| !path.ends_with(original)).unwrap_or_default();
+        let place = |script: &str, args: &[&str]| {
+            let command = self.as_owner(target.script(script, args));
+            if original.is_empty() { command } else { command.with_env("ORIGINAL", original) }
+        };
         if is_whole {
-            commands.push(self.as_owner(target.script(PLACE_SQLITE, &place_args)));
+            commands.push(place(PLACE_SQLITE, &place_args));
             return Ok(vec![self.write_file_action(path, format!("load the database {path}"), commands)]);
         }
         let (copy_query, conflict_query) = self.sqlite_queries(&temp_path);
         let args = [&place_args[..], &[copy_query.as_str(), conflict_query.as_str()]].concat();
-        commands.push(
-            self.as_owner(target.script(&[EXIT_STATUS_VARIABLES, COPY_TABLES, PLACE_SQLITE].concat(), &args)),
-        );
+        commands.push(place(&[EXIT_STATUS_VARIABLES, COPY_TABLES, PLACE_SQLITE].concat(), &args));
         let overwrites =
             self.overwrite_guard(Some(self.as_owner(target.script(SCHEMA_VERSION, &[path, &program]))));
         let title = format!("copy {} into {path}", target.tables.join(", "));

@@ -112,6 +112,8 @@ pub struct Rewriter<'a> {
     has_removed: bool,
     /// The [`link_key`] of every removed file that has one.
     removed_links: HashSet<[u8; 16]>,
+    /// A hash of the contents of every removed file that is not empty.
+    removed_contents: HashSet<[u8; 16]>,
 }
 
 impl<'a> Rewriter<'a> {
@@ -140,6 +142,7 @@ impl<'a> Rewriter<'a> {
             replaced,
             has_removed: false,
             removed_links,
+            removed_contents: HashSet::new(),
         })
     }
 
@@ -171,6 +174,26 @@ impl<'a> Rewriter<'a> {
             }
         }
         Ok(found)
+    }
+
+    /// The first of `others` in which the patterns match a file with contents that were removed. A prune cannot delete those.
+    /// Call it last.
+    pub fn first_holder<'s>(
+        &mut self,
+        others: impl Iterator<Item = &'s Snapshot>,
+    ) -> Result<Option<SnapshotId>, RemakeError> {
+        let removed = std::mem::take(&mut self.removed_contents);
+        self.tree_cache.clear();
+        for other in others.filter(|_| !removed.is_empty()) {
+            match self.preview(other) {
+                Err(error) if !error.affects_one_snapshot() => return Err(error),
+                _ if self.removed_contents.drain().any(|key| removed.contains(&key)) => {
+                    return Ok(Some(other.id));
+                }
+                _ => {}
+            }
+        }
+        Ok(None)
     }
 
     /// Applies the changes to `old`, but writes nothing.
@@ -334,7 +357,7 @@ impl<'a> Rewriter<'a> {
         }
     }
 
-    /// Counts the files and bytes in `entry`, skipping unreadable directories, and notes hard links.
+    /// Counts the files and bytes in `entry`, skipping unreadable directories, and notes hard links and contents.
     fn count_removed(&mut self, entry: &TreeEntry) -> Result<(u64, u64), RemakeError> {
         let (mut files, mut bytes) = (0, 0);
         let mut pending = vec![entry.clone()];
@@ -342,7 +365,10 @@ impl<'a> Rewriter<'a> {
             self.source_context.check_interrupt()?;
             self.removed_links.extend(link_key(&entry));
             match entry.kind {
-                EntryKind::File => (files, bytes) = (files + 1, bytes + entry.size),
+                EntryKind::File => {
+                    (files, bytes) = (files + 1, bytes + entry.size);
+                    self.removed_contents.extend((entry.size > 0).then(|| entry.chunks.key(b"")));
+                }
                 EntryKind::Dir => {
                     pending
                         .extend(self.source_context.repository.read_tree(&entry.chunks).unwrap_or_default());

@@ -6,6 +6,7 @@
 
 pub mod audience;
 pub(super) mod inodes;
+pub(super) mod originals;
 pub(super) mod skip;
 pub mod trust;
 pub mod unsaved;

@@ -138,6 +138,8 @@ pub struct RestoreOptions {
     /// Read back and compare every restored file.
     pub verify: bool,
     pub owners: OwnerPolicy,
+    /// The snapshot is this machine's, so the files at its paths show what has been closed to other accounts since.
+    pub has_originals: bool,
     /// Leave out device nodes, for targets that refuse them.
     pub skips_devices: bool,
     /// Restore extended attributes, which include ACLs.
@@ -170,6 +172,7 @@ impl RestoreOptions {
             delete: false,
             verify: false,
             owners: OwnerPolicy::default(),
+            has_originals: false,
             skips_devices: false,
             xattrs: true,
             sparse: false,

@@ -201,6 +201,11 @@ impl MountEntry {
         self.source.starts_with("/dev/") && !self.is_fuse() || self.fs_type == "zfs"
     }
 
+    /// Whether a request may wait for ever, for a server or a daemon.
+    pub(crate) fn may_hang(&self) -> bool {
+        !self.is_local() && !["tmpfs", "overlay"].contains(&self.fs_type.as_str())
+    }
+
     /// Whether this is a FUSE mount. Device-backed ones have the type `fuseblk` and do not count.
     fn is_fuse(&self) -> bool {
         self.fs_type == "fuse" || self.fs_type.starts_with("fuse.")

@@ -123,7 +123,11 @@ impl Inventory {
             }
         }
         let lost = lost.into_values().filter(|places| !places.iter().any(|place| consent.covers(place)));
-        let exposed = self.exposed.difference(&before.exposed);
+        // A person may reopen what was saved, and nothing else.
+        let is_agreed = |(token, place): &&(String, String)| {
+            consent.covers(place) && before.saved.iter().any(|(it, _)| it == token)
+        };
+        let exposed = self.exposed.difference(&before.exposed).filter(|one| !is_agreed(one));
         lost.map(|places| format!("LOST: the contents of {places:?}"))
             .chain(exposed.map(|(_, place)| format!("EXPOSED: other accounts can read {place}")))
             .chain(

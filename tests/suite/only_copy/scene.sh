@@ -86,6 +86,13 @@ END
   mv ours site
 }
 
+# closed_since_its_backup FILE: saves a private file of the job `homes` while it is open, then closes it or its directory.
+closed_since_its_backup() {
+  put "$1" personal
+  lifeboat backup homes
+  if ((SEED % 2)); then chmod go= "$1"; else chmod go= "$(dirname "$1")"; fi
+}
+
 # maria SQL, pg DATABASE SQL: ask the servers that the test has started.
 maria() { mariadb --no-defaults -uroot -NB -S "$MARIADB/s" -e "$1"; }
 pg() { psql -XqAt -v ON_ERROR_STOP=1 -U postgres -h "$POSTGRES" -d "$1" -c "$2"; }

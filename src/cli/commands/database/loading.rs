@@ -81,7 +81,10 @@ impl LoadRunner<'_> {
                     if reported.insert(failure.message().to_owned())
                         || action.task() != Some(&LoadTask::Grants)
                     {
-                        failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
+                        let is_refusal = cause == Some(FailureCause::Exists)
+                            && action.task() == Some(&LoadTask::Preflight);
+                        let what = if is_refusal { "restore" } else { action.title.as_str() };
+                        failures.push((failure.context(format!("cannot {what}")), hint, action));
                     }
                     if self.interrupt.is_set() {
                         break;

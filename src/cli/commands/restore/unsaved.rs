@@ -36,15 +36,21 @@ pub(super) fn clear(
         summary: unsaved.to_string(),
         items: unsaved.lines().take(ITEMS_SHOWN).collect(),
         total: unsaved.count(),
-        prompt: "Restore, and lose those changes?",
+        prompt: if unsaved.overwritten.is_empty() {
+            "Restore with the saved permissions?"
+        } else {
+            "Restore, and lose those changes?"
+        },
         option: "--yes",
     };
     consent::require(context, &question).map_err(|failure| {
         let failure = failure.with_unsaved(question.total, question.items.clone());
-        if args.delete || unsaved.overwritten.is_empty() {
-            failure
-        } else {
+        if !unsaved.overwritten.is_empty() && !args.delete {
             failure.add_hint("with --overwrite keep-both, both versions are kept")
+        } else if !unsaved.reopened.is_empty() && !args.in_place {
+            failure.add_hint("in a directory that only you can enter, a copy stays private")
+        } else {
+            failure
         }
     })?;
     Ok(Clearance::by_consent())

@@ -27,7 +27,7 @@ ROW_SECURITY="SELECT c.oid::regclass::text AS target, relrowsecurity AS is_on, r
 # keeping_row_security LIVE: prints the statements that give the tables of a loaded database the row security that they have in
 # LIVE. If one of its policies does not fit the loaded table, that gets none, and so shows no rows.
 keeping_row_security() {
-  live=$(sql "$1" -c "SET search_path = ''" -c "SELECT quote_literal(jsonb_object_agg(target, its)) FROM ($ROW_SECURITY) its WHERE is_on") || return 0
+  live=$(sql "$1" -c "SET search_path = ''" -c "SELECT quote_literal(jsonb_object_agg(target, its)) FROM ($ROW_SECURITY) its WHERE is_on") || return 1
   [ -z "$live" ] || cat <<SQL
 SET search_path = '';
 DO \$lifeboat\$ DECLARE live jsonb = $live; one record; statement text; BEGIN
@@ -48,16 +48,20 @@ END \$lifeboat\$;
 SQL
 }
 
+# A live database that is too damaged to answer is replaced all the same.
+tell_of_unread() {
+  remark "not checked: what was revoked in $1 since the backup, because it does not answer; the saved grants and row security apply"
+}
+
 # revoking LIVE: prints the statements that revoke, in a loaded database, what LIVE does not grant on the same objects.
 # Such an object also keeps the grants that it has got since, which may have taken the place of the revoked ones.
 revoking() {
   [ -n "${IS_OWN_SERVER:-}" ] && [ -n "$1" ] || return 0
   there=$(first_of "$1") || return 1
   [ -n "$there" ] || return 0
-  keeping_row_security "$1"
-  # A live database that is too damaged to answer is replaced all the same.
+  keeping_row_security "$1" || tell_of_unread "$1"
   live=$(sql "$1" -c "SET search_path = ''" -c "$PRIVILEGES SELECT quote_literal(json_object_agg(target, held))
-    FROM (SELECT target, json_agg(granted) FROM granted WHERE is_set GROUP BY 1) its(target, held)") || return 0
+    FROM (SELECT target, json_agg(granted) FROM granted WHERE is_set GROUP BY 1) its(target, held)") || tell_of_unread "$1"
   [ -n "$live" ] || return 0
   cat <<SQL
 SET search_path = '';

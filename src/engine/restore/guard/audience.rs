@@ -4,7 +4,8 @@
 //! open now, the protection is gone. The topmost restored entries then take it over: they lose the permissions of others,
 //! and those of their group unless that could reach them before.
 //!
-//! A restore may also reopen a directory that was closed after the backup. What the snapshot lacks there is closed likewise.
+//! A restore may also reopen what was closed after the backup, in place or as a copy. That needs consent, because the saved
+//! modes may be the very thing that is wanted back. What the snapshot lacks in a reopened directory is closed.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,6 +13,7 @@ use std::path::Path;
 
 use crate::repo::snapshot::attachment::DIRECTORY;
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
+use crate::restore::guard::originals::Originals;
 use crate::restore::plan::items::EntryOwner;
 use crate::restore::plan::owners::OwnerResolver;
 use crate::sys::file::absolute;
@@ -59,6 +61,8 @@ pub struct Audiences {
     saved: Audience,
     before: Audience,
     here: Audience,
+    /// Who can reach the originals today. Only set for the directory where a restore begins.
+    original: Audience,
 }
 
 impl Audiences {
@@ -86,7 +90,22 @@ impl Audiences {
         let here = directories
             .iter()
             .rfold(Audience::Everyone, |above, dir| above.through(dir.mode(), || dir.gid()));
-        Ok(Self { saved, before: here, here })
+        Ok(Self { saved, before: here, here, original: Audience::Everyone })
+    }
+
+    /// These audiences, for a copy of the entries of the directory `original`.
+    pub(in crate::restore) fn for_copy_of(self, original: &Path, originals: &Originals) -> Self {
+        let directories = original.ancestors().filter_map(|path| originals.stat(path));
+        let original = Vec::from_iter(directories.filter(|stat| stat.kind == EntryKind::Dir))
+            .iter()
+            .rfold(Audience::Everyone, |above, dir| above.through(dir.mode12, || dir.gid));
+        Self { original, ..self }
+    }
+
+    /// Whether `entry` is open to somebody who cannot reach the directory of its original.
+    pub(in crate::restore) fn exposes(self, entry: &TreeEntry, owners: &OwnerResolver) -> bool {
+        entry.kind != EntryKind::Symlink
+            && entry.mode & self.here.new_access(self.original, || local_gid(entry, owners)) != 0
     }
 
     /// Takes from `entry` the permissions that would give access to somebody new. True if it had any.
@@ -116,7 +135,8 @@ impl Audiences {
         let mode = existing.filter(|_| is_left_alone).map_or(entry.mode, |stat| stat.mode12);
         let here = self.here.through(mode, || unchanged_gid.unwrap_or_else(|| local_gid(entry, owners)));
         let before = existing.map_or(here, |stat| self.before.through(stat.mode12, || stat.gid));
-        Self { saved: self.saved.through(saved_mode, || local_gid(entry, owners)), before, here }
+        let saved = self.saved.through(saved_mode, || local_gid(entry, owners));
+        Self { saved, before, here, original: Audience::Everyone }
     }
 
     /// Whether no other account can reach the directory after the restore.
@@ -162,7 +182,8 @@ mod tests {
             (Nobody, Everyone, 0o700),
         ] {
             let mut entry = TreeEntry::minimal(b"a", EntryKind::Dir, 0o755, (5, 7), Timestamp::default());
-            let (audiences, case) = (Audiences { saved, before: here, here }, format!("{saved:?} {here:?}"));
+            let (audiences, case) =
+                (Audiences { saved, before: here, here, original: Everyone }, format!("{saved:?} {here:?}"));
             assert_eq!(audiences.confine(&mut entry, &owners), expected != 0o755, "{case}");
             assert_eq!(entry.mode, expected, "{case}");
             let mut child = TreeEntry::minimal(b"b", EntryKind::File, 0o644, (5, 7), Timestamp::default());

@@ -4,7 +4,7 @@
 //! plan replaces. That a chunk is in the index proves nothing, because the next `prune` may delete it. So a file counts
 //! as saved only if a snapshot has the same contents, at the file's own path or at the path that it is restored from.
 //!
-//! Likewise, a restore in place needs consent to reopen what somebody has closed to other accounts since the backup.
+//! Likewise, a restore needs consent to reopen what somebody has closed to other accounts since the backup, also as a copy.
 //! What `delete` removes is not examined: that option asks for exactly that.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};

@@ -8,6 +8,7 @@ use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::items::Closure;
 use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
 use crate::sys::dir::DirHandle;
+use crate::sys::exact_path::path_of;
 use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
 use crate::sys::stat::Stat;
 use crate::sys::target::attributes::FileAttributes;
@@ -41,22 +42,40 @@ impl RestorePlanner<'_> {
         }
     }
 
-    /// Whether `entry` lets others read `stat` in `dir`, which is at its own place and was closed to them after the backup.
+    /// Whether `entry` lets others read what was closed to them after the backup: in place the `existing` entry, and otherwise
+    /// the original.
     pub(super) fn reopens(
         &self,
         frame: &PlanFrame,
         entry: &TreeEntry,
-        (dir, stat): (&DirHandle, &Stat),
+        existing: Option<(&DirHandle, &Stat)>,
     ) -> bool {
-        // A restore keeps its files private until they are complete, and so does `mktemp`.
-        let is_unfinished = self.previous_journal.is_some() || stat.kind == EntryKind::File && stat.size == 0;
-        let gained = entry.mode & !stat.mode12 & if entry.gid == 0 { 0o004 } else { 0o044 };
-        gained != 0
-            && self.is_in_place
-            && entry.kind == stat.kind
-            && !is_unfinished
-            && !frame.audiences.is_private()
-            && dir.capabilities().keeps_metadata()
+        let is_closed = |stat: &Stat| {
+            // `mktemp` makes its files private.
+            let is_unfinished = stat.kind == EntryKind::File && stat.size == 0;
+            let gained = entry.mode & !stat.mode12 & if entry.gid == 0 { 0o004 } else { 0o044 };
+            gained != 0 && entry.kind == stat.kind && !is_unfinished
+        };
+        // A restore keeps its files private until they are complete.
+        if frame.audiences.is_private() || self.previous_journal.is_some() {
+            return false;
+        }
+        if self.is_in_place {
+            return existing
+                .is_some_and(|(dir, stat)| is_closed(stat) && dir.capabilities().keeps_metadata());
+        }
+        // A copy that is open already gives nobody anything new.
+        let is_open = existing.is_some_and(|(_, stat)| entry.mode & !stat.mode12 & 0o044 == 0);
+        let Some(originals) = self.originals.as_ref().filter(|_| !is_open && entry.mode & 0o055 != 0) else {
+            return false;
+        };
+        let path = if self.draft.is_single_file {
+            self.draft.subpath.clone()
+        } else {
+            [&self.prefix[..], &self.current_path].concat()
+        };
+        frame.audiences.exposes(entry, &self.resolver)
+            || originals.stat(&path_of(path)).is_some_and(|stat| is_closed(&stat))
     }
 
     /// Plans the closures in the directory of `frame`, whose deletions begin at `first_deletion`.

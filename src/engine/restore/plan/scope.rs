@@ -56,7 +56,10 @@ impl RestorePlanner<'_> {
         let original_place = path_of([&self.prefix[..], b"/"].concat());
         self.is_in_place = self.options.target.canonicalize().is_ok_and(|target| target == original_place);
         let mut root_entry = resolved.entry.clone().filter(|_| tree.is_some());
-        let audiences = self.audiences_at_start(&resolved.names, root_entry.as_mut())?;
+        let mut audiences = self.audiences_at_start(&resolved.names, root_entry.as_mut())?;
+        if let Some(originals) = &self.originals {
+            audiences = audiences.for_copy_of(&original_place, originals);
+        }
         // Without explicit paths, everything is requested.
         let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
         let is_in_source = self.is_source_or_below(&self.prefix);

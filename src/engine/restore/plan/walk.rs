@@ -15,6 +15,7 @@ use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::guard::audience::Audiences;
 use crate::restore::guard::inodes::ProtectedInodes;
+use crate::restore::guard::originals::Originals;
 use crate::restore::guard::trust::{REMOVED_KEY_WARNING, WithheldFeatures};
 use crate::restore::options::OverwriteMode;
 use crate::restore::options::{FileSample, RestoreOptions};
@@ -32,6 +33,7 @@ use crate::restore::summary::{IncompleteEntries, at_target};
 use crate::sources::unchanged::UnchangedFiles;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::mounts::MountTable;
 use crate::sys::path::SharedPath;
 use crate::sys::process;
 use crate::sys::spill_vec::SpillVec;
@@ -185,6 +187,8 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) prefix: Vec<u8>,
     /// True if that is the target's own path.
     pub(in crate::restore) is_in_place: bool,
+    /// `None` unless the snapshot is this machine's.
+    pub(in crate::restore) originals: Option<Originals>,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) current_path: Vec<u8>,
 }
@@ -227,6 +231,12 @@ impl<'a> RestorePlanner<'a> {
             paths: Vec::new(),
             prefix: Vec::new(),
             is_in_place: false,
+            originals: options
+                .has_originals
+                .then(MountTable::read)
+                .and_then(Result::ok)
+                .as_ref()
+                .map(Originals::among),
             current_path: Vec::new(),
         })
     }
@@ -394,8 +404,7 @@ impl<'a> RestorePlanner<'a> {
             self.confine(frame, &mut entry, existing.as_ref());
         }
         let item = self.draft.items.len();
-        let reopens = !is_left_alone
-            && dir.as_ref().zip(existing.as_ref()).is_some_and(|found| self.reopens(frame, &entry, found));
+        let reopens = !is_left_alone && self.reopens(frame, &entry, dir.as_ref().zip(existing.as_ref()));
         if is_dir {
             let first_deletion = self.draft.deletions.len();
             let Some(mut inner) = self.plan_dir(&entry, frames, existing, (scope, selected))? else {
