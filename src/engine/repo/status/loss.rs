@@ -131,6 +131,21 @@ impl LossEvidence {
             || known_damage.accepted.contains_key(&format!("{HEAD_CODE} {}", self.object()))
     }
 
+    /// The gap as which this loss was accepted, if any; otherwise the loss itself. A prune that resumes sees the snapshot after
+    /// the gap before it has cleaned the index, and the same loss must not come up again under another name.
+    pub(super) fn or_accepted_gap(self, listed: &[StoredSnapshot], known_damage: &KnownDamage) -> Self {
+        let LossEvidence::Unlisted { id, .. } = self else { return self };
+        let children =
+            listed.iter().filter(|one| one.snapshot.as_ref().is_ok_and(|one| one.parent == Some(id)));
+        let mut gaps = children.map(|next| LossEvidence::Gap {
+            host: next.host.clone(),
+            next: next.id,
+            lost_tips: Vec::new(),
+            tips: BTreeSet::new(),
+        });
+        gaps.find(|gap| gap.is_accepted(known_damage)).unwrap_or(self)
+    }
+
     /// The entries that an accepted damage record must contain to cover this loss.
     pub(crate) fn parts(&self) -> BTreeSet<String> {
         let lost_tips =

@@ -92,7 +92,9 @@ impl SnapshotStatuses {
         let mut from_index = inputs.commit_markers.losses(&inputs.records, &inputs.listed);
         from_index
             .retain(|trace| !trace.is_duplicate_of(&evidence_list, &inputs.listed, &inputs.known_damage));
-        evidence_list.extend(from_index);
+        evidence_list.extend(
+            from_index.into_iter().map(|trace| trace.or_accepted_gap(&inputs.listed, &inputs.known_damage)),
+        );
         let unprotected = protections::lost(&inputs.records, &inputs.listed, &inputs.protected);
         evidence_list.extend(unprotected.into_iter().map(|id| LossEvidence::Protection { id }));
         let losses =

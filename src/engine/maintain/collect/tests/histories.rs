@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use proptest::test_runner::Config;
 
 use crate::base::monitor::NullMonitor;
 use crate::base::time::Clock as _;
@@ -359,13 +359,11 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// `LIFEBOAT_TEST_COLLECT_RUNS` and `LIFEBOAT_TEST_COLLECT_SEED` apply as in the simulation.
-fn config(cases: u64) -> Config {
-    let number =
-        |name, otherwise| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise);
-    let rng_seed = RngSeed::Fixed(number("LIFEBOAT_TEST_COLLECT_SEED", 0));
-    let cases = number("LIFEBOAT_TEST_COLLECT_RUNS", cases) as u32;
-    Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 300, ..Config::default() }
+/// `LIFEBOAT_TEST_COLLECT_RUNS` sets the number of cases, and `LIFEBOAT_TEST_SEED` chooses them.
+fn config(cases: u32) -> Config {
+    let cases =
+        std::env::var("LIFEBOAT_TEST_COLLECT_RUNS").ok().and_then(|text| text.parse().ok()).unwrap_or(cases);
+    Config { cases, failure_persistence: None, max_shrink_iters: 300, ..Config::default() }
 }
 
 proptest! {
@@ -410,4 +408,15 @@ fn losses_that_are_easily_taken_for_something_else_stop_prune() {
         history.put_back(history.choose(0, |one| one.harm == Some(Harm::Lost)).unwrap());
         assert_eq!(history.prune_as_check_says(3, None).unwrap(), CollectOutcome::Done, "{steps:?}");
     }
+}
+
+#[test]
+fn an_accepted_loss_stays_accepted_while_an_interrupted_prune_goes_on() {
+    use Step::{Accept, Backup, Lose, Prune};
+    let backup = Backup(2);
+    play(
+        &[backup, Backup(0), Prune(0, Some(2)), backup, Lose(0), backup, Backup(0), Accept(0), Backup(0)],
+        1,
+        true,
+    );
 }
