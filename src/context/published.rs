@@ -124,11 +124,20 @@ pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
     settings.job.get(job)?.objectives.or(&settings.objectives).rpo
 }
 
-/// Records that this machine's configuration may come from a lost one, whose repositories exist somewhere.
-pub fn mark_recovered(context: &Context) -> Result<(), Failure> {
+/// Records that this machine's configuration may come from a lost one, whose repositories exist somewhere. A `lost_host` that
+/// is recorded already stays, unless another is given.
+pub fn mark_recovered(context: &Context, lost_host: Option<&str>) -> Result<(), Failure> {
     let state = context.state_dir()?;
     create_private_dir(&state)?;
-    Ok(atomic_write(&state.join(RECOVERED_MARKER), b"")?)
+    let host = lost_host.map(str::to_owned).or_else(|| recovered_host(context)).unwrap_or_default();
+    Ok(atomic_write(&state.join(RECOVERED_MARKER), host.as_bytes())?)
+}
+
+/// The host whose configuration this machine has taken.
+pub fn recovered_host(context: &Context) -> Option<String> {
+    std::fs::read_to_string(context.state_dir().ok()?.join(RECOVERED_MARKER))
+        .ok()
+        .filter(|host| !host.is_empty())
 }
 
 fn record_path(context: &Context) -> Result<PathBuf, Failure> {

@@ -262,7 +262,7 @@ fn restore(
         request.confirm.clone()
     };
     if scope.target == Path::new("/") {
-        mark_recovered(context)?;
+        mark_recovered(context, None)?;
     }
     execute::execute(rescue, &mut hosts, is_new, &confirmed, context, indexed)?;
     Ok(Some(hosts))

@@ -110,3 +110,27 @@ fn an_acl_of_an_earlier_release_follows_an_owner_and_gets_its_names_with_the_nex
             .as_str(),
     );
 }
+
+#[test]
+#[ignore = "system"]
+fn the_guards_hold_on_a_replacement_with_another_name_and_other_ids() {
+    run_script(
+        r#"chmod 755 .; setfacl -bR files; echo old > files/notes; echo plan > files/plan; chown -R anna files/payroll
+        echo 'a passphrase of a test' > phrase; unset LIFEBOAT_REPO LIFEBOAT_IDENTITY LIFEBOAT_CONFIG
+        # on HOST ARGUMENTS…: runs the program on a machine with that name, and with a home of its own.
+        on() { mkdir -p $1; HOME=$PWD/$1 XDG_CONFIG_HOME=$PWD/$1 LIFEBOAT_CONFIG=$PWD/$1/lifeboat.toml LIFEBOAT_STATE_DIR=$PWD/$1/state \
+            LIFEBOAT_CACHE_DIR=$PWD/$1/cache unshare --uts sh -c 'echo $0 > /proc/sys/kernel/hostname; exec $LB "$@"' "$@"; }
+        ends() { wanted=$1; shift; "$@" 2> told && exit 1 || test $? = $wanted || { cat told >&2; exit 1; }; }
+        quietly='--schedule never --notify nobody --yes'
+        on web1 setup $PWD/files --repo $PWD/store --new-passphrase-file phrase --kit kit.tar $quietly
+        rm -r web1 files; mkdir -m 755 files; echo new > files/notes; accounts anna=41002 bob=41001
+
+        tar -xf kit.tar; on fresh kit open lifeboat-kit --passphrase-file phrase
+        ends 1 on fresh setup $quietly; grep 'lacks most of the files in the last backup of web1' told
+        ends 13 on fresh restore latest@web1:$PWD/files --in-place; grep files/notes told
+        test $(cat files/notes) = new; test ! -e files/plan
+        on fresh restore latest@web1:$PWD/files --in-place --overwrite never
+        test $(cat files/notes) = new; test $(readers files) = 41002
+        on fresh setup $quietly; on fresh restore latest@web1:$PWD/files --in-place; test $(cat files/notes) = old"#,
+    );
+}

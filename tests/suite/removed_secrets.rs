@@ -169,3 +169,22 @@ fn a_rewrite_says_where_the_removed_file_stays() {
     let said = site.ends(0, "rewrite --all --exclude secret --dry-run").stderr;
     assert!(!said.contains("other snapshots") && !said.contains(" again"), "{said}");
 }
+
+#[test]
+fn a_file_that_only_a_forgotten_snapshot_has_is_purged_unless_that_is_undeleted() {
+    let site = Site::new("");
+    let pack = site.largest_pack();
+    let listed: serde_json::Value = serde_json::from_str(&site.ends(0, "snapshots --json").stdout).unwrap();
+    let old = listed["snapshots"][0]["id"].as_str().unwrap();
+    fs::remove_file(site.0.path("data/secret")).unwrap();
+    site.ends(0, "backup --all");
+    let remove = || {
+        site.ends(0, &format!("forget {old}"));
+        assert!(site.ends(0, "rewrite --all --exclude secret").stdout.contains("1 forgotten snapshot"));
+    };
+    remove();
+    assert!(site.ends(0, &format!("undelete {old}")).stderr.contains("brings back files"));
+    remove();
+    site.ends(0, "prune");
+    assert!(!pack.exists());
+}

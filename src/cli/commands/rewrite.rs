@@ -35,8 +35,8 @@ const PATHS_SHOWN: usize = 10;
 /// host, job and times but a new id, and then the old one is forgotten. A snapshot without a match is not
 /// changed. The names of the files are removed as well. Only a hash of each name is kept, so that a restore
 /// with --delete does not delete the file. If the exclude patterns of a backup contain the name of a file,
-/// that name stays. Copies of a file stay too. The command exits with status 3 if another hard link keeps the
-/// contents, or if disks of a rotation still need the same command.
+/// that name stays. Copies of a file stay too. The command exits with status 3 if another hard link or a dump
+/// keeps the contents, or if disks of a rotation still need the same command.
 ///
 /// The next `lifeboat prune` with a restorer's key, on any machine, deletes the data itself; until then, `lifeboat
 /// status` shows a problem. That prune repacks every pack with unneeded data, so it may read much of the repository.
@@ -86,12 +86,15 @@ struct RewriteOutput {
     schema: &'static str,
     dry_run: bool,
     snapshots: Vec<RewriteRow>,
+    /// The snapshots with a match that were forgotten already.
+    forgotten: Vec<SnapshotId>,
     unmatched_patterns: Vec<String>,
 }
 
 impl RewriteOutput {
     fn has_removed(&self) -> bool {
-        !self.dry_run && self.snapshots.iter().any(|row| row.removed.count > 0)
+        !self.dry_run
+            && (!self.forgotten.is_empty() || self.snapshots.iter().any(|row| row.removed.count > 0))
     }
 }
 
@@ -143,14 +146,22 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     };
     let mut rewriter = Rewriter::new(&browse_context, &all_snapshots, changes, &remake_context)?;
     let mut rows = Vec::new();
-    let result = rewrite_each(args, &mut rewriter, &selected, &mut rows);
+    let mut forgotten = Vec::new();
+    let result = rewrite_each(args, &mut rewriter, &selected, &mut rows).and_then(|()| {
+        if args.all && !args.exclude.is_empty() {
+            forgotten = rewriter.purge_forgotten(args.dry_run)?;
+        }
+        Ok(())
+    });
     let unmatched_patterns = rewriter.unmatched_patterns();
     let is_other = |one: &&Snapshot| {
-        selected.iter().all(|it| it.id != one.id) && selected.iter().any(|it| it.host == one.host)
+        !args.all
+            && selected.iter().all(|it| it.id != one.id)
+            && selected.iter().any(|it| it.host == one.host)
     };
     let result = result.and_then(|()| {
-        let links = rewriter.remaining_links(&selected)?;
-        Ok((links, rewriter.first_holder(all_snapshots.iter().rev().filter(|_| !args.all).filter(is_other))?))
+        let left = describe_copies(&rewriter, &selected)?;
+        Ok((left, rewriter.first_holder(all_snapshots.iter().rev().filter(is_other))?))
     });
     // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
@@ -159,6 +170,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         schema: "lifeboat.rewrite/1",
         dry_run: args.dry_run,
         snapshots: rows,
+        forgotten,
         unmatched_patterns,
     };
     if context.output.json && result.is_ok() {
@@ -169,7 +181,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if document.has_removed() {
         health::update_view_or_warn(context, repository, &context.repository(None)?.title());
     }
-    let (links, holder) = result?;
+    let (copies, holder) = result?;
     if let Some(holder) = holder {
         context.output.warning(&format!(
             "other snapshots, such as {}, have the same contents, so no prune deletes them; with --all in place of the names, \
@@ -179,25 +191,30 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     }
     let removed = selected.iter().zip(&document.snapshots).map(|(old, row)| (old, &row.removed.paths[..]));
     purge::saved_again(context, removed).iter().for_each(|advice| context.output.warning(advice));
-    for path in links.iter().take(PATHS_SHOWN) {
-        context.output.warning(&format!(
-            "{path} is a hard link to an excluded file and keeps its contents; exclude this path too"
-        ));
-    }
-    if links.len() > PATHS_SHOWN {
-        context.output.warning(&format!("{} such hard links remain in total", links.len()));
-    }
+    copies.iter().for_each(|finding| context.output.warning(finding));
     finished?;
     let mut other_disks = None;
     if args.all && !args.dry_run && !args.exclude.is_empty() {
         other_disks = purge::after_rewrite_of_all(context, &args.exclude, document.has_removed())?;
     }
     other_disks.iter().for_each(|finding| context.output.warning(finding));
-    let is_left = other_disks.is_some() || !links.is_empty() && !args.dry_run;
+    let is_left = other_disks.is_some() || !copies.is_empty() && !args.dry_run;
     Ok(match outcome(context, args, &document, repository.client())? {
         CommandOutcome::Done if is_left => CommandOutcome::Reported(ErrorKind::Partial),
         outcome => outcome,
     })
+}
+
+/// Describes what keeps the contents of a removed file in the rewritten `snapshots` themselves.
+fn describe_copies(rewriter: &Rewriter<'_>, snapshots: &[Snapshot]) -> Result<Vec<String>, RemakeError> {
+    let (links, dumps) = (rewriter.remaining_links(snapshots)?, rewriter.remaining_dumps(snapshots));
+    let describe = |path: &String, what| {
+        format!("{path} is {what} an excluded file and keeps its contents; exclude this path too")
+    };
+    let shown = links.iter().take(PATHS_SHOWN).map(|path| describe(path, "a hard link to"));
+    let total =
+        (links.len() > PATHS_SHOWN).then(|| format!("{} such hard links remain in total", links.len()));
+    Ok(shown.chain(total).chain(dumps.iter().map(|path| describe(path, "the dump of"))).collect())
 }
 
 /// Fails if any of `snapshots` is protected, because rewriting a snapshot forgets the original.
@@ -278,6 +295,14 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
             format::pluralize(changed, "snapshot", "snapshots")
         ));
     }
+    if !document.forgotten.is_empty() {
+        let count = format::pluralize(
+            document.forgotten.len() as u64,
+            "forgotten snapshot has",
+            "forgotten snapshots have",
+        );
+        text.push_str(&format!("{count} a match too\n"));
+    }
     if document.has_removed() {
         text.push_str(
             "the next `lifeboat prune` deletes the removed data that no other snapshot has; copies in other repositories keep it\n",
@@ -288,12 +313,14 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
 
 /// The command's outcome. An unmatched pattern is a failure: a typo would leave the files in place.
 fn outcome(context: &Context, args: &Args, document: &RewriteOutput, client: &Client) -> CommandResult {
-    let is_changed = document.snapshots.iter().any(RewriteRow::is_changed);
+    let is_changed = document.snapshots.iter().any(RewriteRow::is_changed) || !document.forgotten.is_empty();
     let unmatched = document.unmatched_patterns.join(" ");
     if !unmatched.is_empty() && !is_changed {
         return Err(Failure::usage(format!("nothing in these snapshots matches {unmatched}"))
             .hint("`lifeboat find` searches all snapshots for a name")
-            .add_hint("if only forgotten snapshots had it, `lifeboat prune --max-unused 0%` deletes all of its data"));
+            .add_hint(
+                "if only pruned snapshots had it, `lifeboat prune --max-unused 0%` deletes all of its data",
+            ));
     }
     if !unmatched.is_empty() {
         context.output.warning(&format!("nothing matches {unmatched}"));

@@ -75,6 +75,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
     }
     let ids: Vec<SnapshotId> = selected.iter().map(|snapshot| snapshot.id).collect();
+    for id in ids.iter().filter(|id| visibility.decisions.has_removed_files(id)) {
+        context.output.warning(&format!(
+            "{} brings back files that `rewrite` has removed, so no prune deletes them until you rewrite it",
+            id.short()
+        ));
+    }
     write_decision(
         client,
         keyring,

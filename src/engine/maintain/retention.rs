@@ -26,6 +26,7 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::maintain::retention::interval::{CalendarInterval, KeepRule};
 use crate::maintain::retention::order::{CreationOrder, SequenceNumber, creation_order, newest_first};
+use crate::repo::snapshot::clock;
 use crate::text::zone::Zone;
 
 /// Number of newest snapshots that are always kept when the policy uses intervals.
@@ -242,6 +243,7 @@ impl<'a> PolicyEvaluation<'a> {
         for (period, keep) in &policy.periods {
             evaluation.apply_period_rule(*period, *keep);
         }
+        evaluation.keep_days_before_jump();
         evaluation.keep_for_safety();
         evaluation
     }
@@ -312,6 +314,21 @@ impl<'a> PolicyEvaluation<'a> {
             for at in one_period.iter().filter(|at| **at != kept) {
                 self.superseded_by[*at].get_or_insert((period, kept));
             }
+        }
+    }
+
+    /// If the clock seems to have jumped ahead, keeps whole the last days before the jump too. A single snapshot in them is
+    /// left to the calendar rules, which count only periods that have one.
+    fn keep_days_before_jump(&mut self) {
+        let made = |one: &RetentionCandidate| one.sequence.map_or(one.time, |number| number.finished);
+        let last = clock::last_before_jump(self.now, self.snapshots.iter().map(made));
+        let Some((recent, last)) = self.policy.recent.zip(last) else { return };
+        let days = recent.start_before(last, self.zone)..=last.seconds;
+        let kept = Vec::from_iter(
+            self.newest_first().filter(|at| days.contains(&made(&self.snapshots[*at]).seconds)),
+        );
+        for at in kept.iter().filter(|_| kept.len() > 1) {
+            self.reasons[*at].push(format!("within {recent} before a gap of over a year"));
         }
     }
 
@@ -546,6 +563,15 @@ mod tests {
             Some(56)
         );
         assert_eq!(first_whole(RetentionPolicy { last: Some(1), ..policy(&[]) }), Some(58));
+    }
+
+    #[test]
+    fn the_last_days_stay_whole_if_the_clock_jumps_ahead() {
+        let mut hourly = every(DAY / 24, 5);
+        hourly.iter_mut().for_each(|one| one.time.seconds += 400 * DAY);
+        let yearly = policy(&[(RetentionPeriod::Year, "5")]).with_whole_days();
+        assert_eq!(kept(&yearly, &hourly, BEGIN + 430 * DAY).len(), 1);
+        assert_eq!(kept(&yearly, &hourly, BEGIN + 1500 * DAY).len(), 5);
     }
 
     #[test]

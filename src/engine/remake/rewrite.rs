@@ -19,9 +19,11 @@ use crate::remake::sink::with_sink;
 use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::attachment::{Attachment, DIRECTORY};
-use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotStats};
+use crate::repo::snapshot::engine::DatabaseEngine;
+use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotStats, listing};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, encode_entry};
+use crate::repo::validity::decisions::Decisions;
 
 /// Maximum paths listed per snapshot; the rest are only counted.
 const LISTED_MAX: usize = 1000;
@@ -172,6 +174,44 @@ impl<'a> Rewriter<'a> {
                     found.insert(show(&path));
                 }
             }
+        }
+        Ok(found)
+    }
+
+    /// The dumps in `snapshots` that stay, although the patterns match the file that they are a copy of.
+    pub fn remaining_dumps(&self, snapshots: &[Snapshot]) -> BTreeSet<String> {
+        let is_copy = |one: &Attachment| {
+            one.engine().is_some_and(DatabaseEngine::is_file)
+                && one.details.get("path").is_some_and(|path| self.is_removed(path, Some(EntryKind::File)))
+        };
+        snapshots
+            .iter()
+            .flat_map(|old| self.attachments_of(old))
+            .filter(is_copy)
+            .map(|one| one.path)
+            .collect()
+    }
+
+    /// The forgotten snapshots in which the patterns match. Unless it `is_preview`, [`Rewriter::finish`] asks for their purge.
+    pub fn purge_forgotten(&mut self, is_preview: bool) -> Result<Vec<SnapshotId>, RemakeError> {
+        let repository = self.source_context.repository.repository();
+        let (client, keyring) = (repository.client(), repository.keyring());
+        let decisions = Decisions::read(client, keyring)?;
+        let mut found = Vec::new();
+        for old in listing::list_all(client, keyring)?.into_iter().flat_map(|entry| entry.snapshot) {
+            if decisions.is_forgotten(&old.id) && !decisions.has_removed_files(&old.id) {
+                match self.preview(&old) {
+                    Ok(result) => found.extend((result.removed.count > 0).then_some(old.id)),
+                    Err(error) if error.affects_one_snapshot() => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        // A preview has stored none of the trees that it has cached.
+        self.tree_cache.clear();
+        if !is_preview && !found.is_empty() {
+            self.replaced.extend(&found);
+            self.has_removed = true;
         }
         Ok(found)
     }

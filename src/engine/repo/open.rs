@@ -28,7 +28,7 @@ use crate::repo::keys::slots::open::with_rotated_keys;
 use crate::repo::keys::slots::open::{SlotPreference, open_any};
 use crate::repo::open::pin::{LocationPin, PinError};
 use crate::repo::snapshot::session::SessionError;
-use crate::repo::snapshot::{SnapshotMachine, machines};
+use crate::repo::snapshot::{Snapshot, SnapshotMachine, machines};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
@@ -239,6 +239,11 @@ impl Repository {
     /// This machine's [`SnapshotMachine::identity`].
     pub fn machine_id(&self) -> Option<String> {
         machines::own_identity(&self.paths.state)
+    }
+
+    /// Whether this machine has made `snapshot`.
+    pub fn has_made(&self, snapshot: &Snapshot) -> bool {
+        snapshot.machine.as_ref().zip(self.machine_id()).is_some_and(|(it, own)| it.has_identity(&own))
     }
 
     /// This machine's identity, to be recorded in a snapshot taken at `now`.

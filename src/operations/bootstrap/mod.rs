@@ -82,6 +82,7 @@ pub fn restore_configuration(
     install(&mut files, (&url, kit_passphrase_file), &path, request.force, context)?;
     let mut settings = Settings::default();
     if files.iter().any(|(file, _)| *file == path) {
+        mark_recovered(context, host.as_deref())?;
         match config::load(&path, &context.environment) {
             Ok(loaded) => settings = loaded,
             Err(error) => problems.push(error.to_string()),
@@ -234,7 +235,7 @@ fn install(
         let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(path));
         context.output.note(&format!("backups now go to {new} instead of {old}; see `url` in {path}"));
     }
-    mark_recovered(context)
+    Ok(())
 }
 
 /// Writes all files, or none if an existing one differs.

@@ -9,6 +9,7 @@ use config::global::GlobalArgs;
 use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::Failure;
+use context::published::recovered_host;
 use context::selection::{own_host, path_of};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
@@ -22,7 +23,8 @@ use engine::text::escape;
 /// A source with this many files is assumed to be restored, which bounds the time spent counting.
 const FILES_MAX: usize = 100_000;
 
-/// Fails if a source has fewer than half as many files as in this host's newest snapshot of the job.
+/// Fails if a source has fewer than half as many files as in this host's newest snapshot of the job, or else in that of the
+/// host whose configuration it has taken.
 pub(crate) fn ensure_restored(name: &str, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let Some(job) = settings.job.get(name).filter(|job| !job.sources.is_empty()) else { return Ok(()) };
@@ -45,12 +47,14 @@ pub(crate) fn ensure_restored(name: &str, context: &Context) -> Result<(), Failu
     };
     let newest = session.newest_of_each()?;
     session.finish();
-    let is_own = |one: &&Snapshot| one.host == host && one.job.as_deref() == Some(name);
-    let Some(snapshot) = newest.iter().find(is_own) else { return Ok(()) };
+    let of_host =
+        |host: &String| newest.iter().find(|one| one.host == *host && one.job.as_deref() == Some(name));
+    let Some(snapshot) = of_host(&host).or_else(|| of_host(&recovered_host(context)?)) else { return Ok(()) };
     for source in &snapshot.source_paths() {
         let count = count_files(source);
         if count < FILES_MAX && has_more_files(&session, snapshot, source, 2 * count)? {
-            let (source, host, name) = (escape::path(source), escape::shell(&host), escape::shell(name));
+            let (source, host, name) =
+                (escape::path(source), escape::shell(&snapshot.host), escape::shell(name));
             let text = format!("{source} lacks most of the files in the last backup of {host}");
             return Err(Failure::new(ErrorKind::Failed, text).hint(format!(
                 "restore the data first: lifeboat rescue {host} --target /\n\

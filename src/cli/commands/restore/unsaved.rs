@@ -48,7 +48,7 @@ pub(super) fn clear(
         if !unsaved.overwritten.is_empty() && !args.delete {
             failure.add_hint("with --overwrite keep-both, both versions are kept")
         } else if !unsaved.reopened.is_empty() && !args.in_place {
-            failure.add_hint("in a directory that only you can enter, a copy stays private")
+            failure.add_hint("with --overwrite never, such a copy is closed too")
         } else {
             failure
         }

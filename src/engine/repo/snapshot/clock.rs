@@ -31,15 +31,20 @@ pub fn behind_warning(now: Timestamp, known_times: impl Iterator<Item = Timestam
     Some(format!("{message}, but the repository was already changed at {latest}: one of the clocks is wrong"))
 }
 
-/// Returns a warning if `now` is over a year after the last `known_times` time. Ignores times from the past week,
-/// which may come from the same wrong clock.
-pub fn ahead_warning(now: Timestamp, known_times: impl Iterator<Item = Timestamp>) -> Option<String> {
+/// The last of `known_times`, if `now` is over a year later. Ignores times from the past week, which may come from the same
+/// wrong clock.
+pub(crate) fn last_before_jump(
+    now: Timestamp,
+    known_times: impl Iterator<Item = Timestamp>,
+) -> Option<Timestamp> {
     let is_earlier = |time: &Timestamp| !is_impossible(*time) && time.seconds < now.seconds - WEEK_SECONDS;
-    let last = known_times.filter(is_earlier).max()?;
-    (last.seconds < now.seconds - IMPLAUSIBLE_GAP_SECONDS).then(|| {
-        let (now, last) = (format::timestamp(now), format::timestamp(last));
-        format!("this machine's clock says {now}, over a year after the backup of {last}; check the clock")
-    })
+    known_times.filter(is_earlier).max().filter(|last| last.seconds < now.seconds - IMPLAUSIBLE_GAP_SECONDS)
+}
+
+/// Returns a warning if `now` is over a year after the `known_times`.
+pub fn ahead_warning(now: Timestamp, known_times: impl Iterator<Item = Timestamp>) -> Option<String> {
+    let (last, now) = (format::timestamp(last_before_jump(now, known_times)?), format::timestamp(now));
+    Some(format!("this machine's clock says {now}, over a year after the backup of {last}; check the clock"))
 }
 
 /// Returns a warning if `now` looks wrong, given the `known_times` times.

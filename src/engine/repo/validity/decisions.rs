@@ -179,6 +179,11 @@ impl Decisions {
         self.all.iter().filter(is_request).map(|one| one.name)
     }
 
+    /// Whether `id` is forgotten because it has files that were to be removed.
+    pub fn has_removed_files(&self, id: &SnapshotId) -> bool {
+        self.in_force(DecisionKind::Forget).any(|(one, forgotten)| one.needs_purge && forgotten == *id)
+    }
+
     /// The snapshots that are protected at `now`, with their expiry times; `None` means never.
     pub fn protected(&self, now: Timestamp) -> HashMap<SnapshotId, Option<Timestamp>> {
         let mut protected = self.protection_expiries();

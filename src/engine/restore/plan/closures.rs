@@ -30,9 +30,14 @@ impl RestorePlanner<'_> {
         {
             (entry.mode, is_confined) = (entry.mode & !only_for_group, true);
         }
+        // Whoever keeps the existing files keeps their protection, also in a copy elsewhere.
+        let is_new = existing.is_none() || self.previous_journal.is_some();
+        if is_new && self.options.overwrite.may_keep() && self.exposes_original(frame, entry) {
+            (entry.mode, is_confined) = (mode_without_acl(entry.mode, &entry.xattrs) & !0o077, true);
+            entry.xattrs.retain(|(name, _)| name != ACCESS_ACL);
+        }
         self.draft.confined_count += u64::from(is_confined);
-        // Whoever keeps the existing files keeps their protection too, also for a copy beside one. An interrupted restore
-        // has closed the directories itself.
+        // The same holds for a copy beside a file. An interrupted restore has closed the directories itself.
         if let Some(stat) = existing.filter(|stat| stat.kind == entry.kind && self.previous_journal.is_none())
             && self.options.overwrite.may_keep()
             && entry.mode & !stat.mode12 & 0o055 != 0
@@ -42,40 +47,37 @@ impl RestorePlanner<'_> {
         }
     }
 
-    /// Whether `entry` lets others read what was closed to them after the backup: in place the `existing` entry, and otherwise
-    /// the original.
+    /// Whether `entry` lets others read what was closed to them after the backup: the `existing` entry, or the original of a copy.
     pub(super) fn reopens(
         &self,
         frame: &PlanFrame,
         entry: &TreeEntry,
         existing: Option<(&DirHandle, &Stat)>,
     ) -> bool {
-        let is_closed = |stat: &Stat| {
-            // `mktemp` makes its files private.
-            let is_unfinished = stat.kind == EntryKind::File && stat.size == 0;
-            let gained = entry.mode & !stat.mode12 & if entry.gid == 0 { 0o004 } else { 0o044 };
-            gained != 0 && entry.kind == stat.kind && !is_unfinished
-        };
         // A restore keeps its files private until they are complete.
         if frame.audiences.is_private() || self.previous_journal.is_some() {
             return false;
         }
-        if self.is_in_place {
-            return existing
-                .is_some_and(|(dir, stat)| is_closed(stat) && dir.capabilities().keeps_metadata());
+        match existing {
+            // Elsewhere, a closed directory may only have been made for the restore.
+            Some((dir, stat))
+                if is_closed(stat, entry) && (self.is_in_place || stat.kind == EntryKind::File) =>
+            {
+                dir.capabilities().keeps_metadata()
+            }
+            // A copy that is open already gives nobody anything new.
+            Some((_, stat)) if entry.mode & !stat.mode12 & 0o044 == 0 => false,
+            _ => self.exposes_original(frame, entry),
         }
-        // A copy that is open already gives nobody anything new.
-        let is_open = existing.is_some_and(|(_, stat)| entry.mode & !stat.mode12 & 0o044 == 0);
-        let Some(originals) = self.originals.as_ref().filter(|_| !is_open && entry.mode & 0o055 != 0) else {
-            return false;
-        };
-        let path = if self.draft.is_single_file {
-            self.draft.subpath.clone()
-        } else {
-            [&self.prefix[..], &self.current_path].concat()
-        };
+    }
+
+    /// Whether `entry` is a copy that others can read, of an original that they cannot.
+    fn exposes_original(&self, frame: &PlanFrame, entry: &TreeEntry) -> bool {
+        let is_open_copy = !self.is_in_place && !frame.audiences.is_private() && entry.mode & 0o055 != 0;
+        let Some(originals) = self.originals.as_ref().filter(|_| is_open_copy) else { return false };
+        let path = if self.draft.is_single_file { self.draft.subpath.clone() } else { self.full_path() };
         frame.audiences.exposes(entry, &self.resolver)
-            || originals.stat(&path_of(path)).is_some_and(|stat| is_closed(&stat))
+            || originals.stat(&path_of(path)).is_some_and(|stat| is_closed(&stat, entry))
     }
 
     /// Plans the closures in the directory of `frame`, whose deletions begin at `first_deletion`.
@@ -98,6 +100,14 @@ impl RestorePlanner<'_> {
             }
         }
     }
+}
+
+/// Whether `stat` is closed to somebody to whom `saved` was open.
+fn is_closed(stat: &Stat, saved: &TreeEntry) -> bool {
+    // `mktemp` makes its files private.
+    let is_unfinished = stat.kind == EntryKind::File && stat.size == 0;
+    let gained = saved.mode & !stat.mode12 & if saved.gid == 0 { 0o004 } else { 0o044 };
+    gained != 0 && saved.kind == stat.kind && !is_unfinished
 }
 
 impl RestoreRun<'_> {

@@ -140,6 +140,7 @@ impl RestorePlanner<'_> {
             // Keep the log of an excluded database.
             || database_of_log(&self.current_path).is_some_and(|main| self.patterns.excludes(main, false))
             || deletion_scan.rules.evaluate(deletion_scan.dir, &path, &listed).is_some()
+            || self.is_excluded_later(&path, listed.stat.kind)
             || self.is_protected(&listed.stat)
         {
             return false;

@@ -12,7 +12,7 @@ use crate::restore::device;
 use crate::restore::error::RestoreError;
 use crate::restore::guard::trust::{STRIPPED_REASON, WithholdReason, has_privileges};
 use crate::restore::options::OverwriteMode;
-use crate::restore::plan::items::{EntryAction, EntryOwner, Placement, is_device};
+use crate::restore::plan::items::{Deletion, EntryAction, EntryOwner, Placement, is_device};
 use crate::restore::plan::schedule::BlockRef;
 use crate::restore::plan::walk::{DirAccess, HardLinkedFile, PlanFrame, RestorePlanner};
 use crate::restore::previous::receipt::fingerprint_of;
@@ -149,7 +149,7 @@ impl RestorePlanner<'_> {
         }
     }
 
-    /// Why `entry` is not restored although it was selected.
+    /// Why `entry` is not restored although it was selected. Plans the deletion of a directory in its way, if that is allowed.
     fn refusal_reason(
         &mut self,
         frame: &PlanFrame,
@@ -173,8 +173,15 @@ impl RestorePlanner<'_> {
         if !self.options.delete {
             return Some(format!("{reason}; move it away, and restore again"));
         }
-        let is_removable = self.is_dir_removable(frame, dir, &entry.name);
-        (!is_removable).then(|| format!("{reason}, and it contains excluded files; move it away"))
+        if !self.is_dir_removable(frame, dir, &entry.name) {
+            return Some(format!("{reason}, and it contains excluded files; move it away"));
+        }
+        self.draft.deletions.push(Deletion {
+            parent: frame.item,
+            components: Vec::new(),
+            name: entry.name.clone(),
+        });
+        None
     }
 
     fn choose_action(

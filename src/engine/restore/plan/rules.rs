@@ -2,11 +2,11 @@
 //! has a copy of it, whether it existed at the time or was created later.
 //!
 //! Ignore files are applied both as they are in the snapshot and as they are now, because either version may
-//! exclude files.
+//! exclude files. So are the job's patterns.
 
 use std::io::Read as _;
 
-use crate::filter::{DirFilter, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
+use crate::filter::{DirFilter, ExcludeRules, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::plan::listing::DirEntryQueue;
@@ -27,8 +27,19 @@ impl RestorePlanner<'_> {
             let invalid_rules =
                 |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
             self.rules = Some(rules.compile().map_err(invalid_rules)?);
+            let later = self.options.later_rules.as_ref().map(ExcludeRules::compile).transpose();
+            self.later_rules = later.map_err(invalid_rules)?.map(|filter| filter.for_snapshot());
         }
         Ok(())
+    }
+
+    /// Whether the job's patterns of today exclude `path` in the snapshot, or a directory between it and its source.
+    pub(in crate::restore) fn is_excluded_later(&self, path: &[u8], kind: EntryKind) -> bool {
+        let Some(rules) = &self.later_rules else { return false };
+        let above = (1..path.len()).rev().filter(|at| path[*at] == b'/').map(|at| &path[..at]);
+        let mut above = above.take_while(|dir| !self.sources.contains(show_path(dir).as_str()));
+        rules.evaluate_path(path, Some(kind)).is_some()
+            || above.any(|dir| rules.evaluate_path(dir, None).is_some())
     }
 
     /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.

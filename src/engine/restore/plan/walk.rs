@@ -177,6 +177,7 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) to_compare: Vec<PendingComparison>,
     /// The rules of the backup, if anything is to be deleted.
     pub(in crate::restore) rules: Option<Filter>,
+    pub(in crate::restore) later_rules: Option<DirFilter>,
     /// Maximum directories open at once, scaled to the process's open-file limit.
     pub(in crate::restore) open_depth_max: usize,
     /// Paths where other file systems begin, and whether a warning was added.
@@ -226,6 +227,7 @@ impl<'a> RestorePlanner<'a> {
             hard_linked: Vec::new(),
             to_compare: Vec::new(),
             rules: None,
+            later_rules: None,
             open_depth_max: (process::raise_open_files_limit() / 4).min(OPEN_DEPTH_MAX) as usize,
             boundaries: Vec::new(),
             paths: Vec::new(),
@@ -310,7 +312,7 @@ impl<'a> RestorePlanner<'a> {
     fn add_warnings(&mut self) {
         if self.draft.confined_count > 0 {
             self.draft.warnings.push(format!(
-                "{} closed to other accounts: the private directory or the group that was the protection is not restored",
+                "{} closed to other accounts, who cannot read the original",
                 pluralize(self.draft.confined_count, "entry is", "entries are")
             ));
         }

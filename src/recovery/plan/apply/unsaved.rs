@@ -32,10 +32,10 @@ pub(super) fn clear_if_saved(
 pub(super) fn find(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option<UnsavedFiles>, PlanError> {
     let StepWork::Files(files) = &step.work else { return Ok(None) };
     let journal_dir = housekeeping::restore_journal_dir(context.state_dir, &context.plan.id);
-    let options =
+    let mut options =
         files::restore_options(&context.plan.content.target.root, files, &journal_dir, context.indexed);
     let repository = context.indexed.repository();
-    if files.may_overwrite || !options.target.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+    if files.may_overwrite {
         return Ok(None);
     }
     // A missing snapshot was reported as a change, and its steps will fail.
@@ -43,6 +43,11 @@ pub(super) fn find(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option
     else {
         return Ok(None);
     };
+    options.has_originals = repository.has_made(&snapshot);
+    if !options.has_originals && !options.target.read_dir().is_ok_and(|mut entries| entries.next().is_some())
+    {
+        return Ok(None);
+    }
     let source = RepositorySource::new(context.indexed)?;
     let guards = RestoreGuards {
         protected: &context.safeguards.protected,

@@ -84,7 +84,9 @@ fn restore_arguments(
     }
     argv.extend(restore.verify.then(|| "--verify".to_owned()));
     argv.extend(restore.trust_removed_keys.then(|| "--trusted".to_owned()));
-    argv.extend(restore.overwrite.as_ref().map(|when| format!("--overwrite={when}")));
+    // A sandbox is empty, so this only keeps a drill from reopening what was closed after the backup.
+    let overwrite = sandbox.map(|_| "never").or(restore.overwrite.as_deref());
+    argv.extend(overwrite.map(|when| format!("--overwrite={when}")));
     argv.extend(restore.delete.then(|| "--delete".to_owned()));
     Ok(argv)
 }

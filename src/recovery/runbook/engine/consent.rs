@@ -44,7 +44,7 @@ impl RunbookEngine<'_> {
                 return Ok(result);
             };
             let host = values["run"]["host"].as_str().unwrap_or_default();
-            let question = format!("On {host}, {unsaved}\nOverwrite them?");
+            let question = format!("On {host}, {unsaved}\nRestore them all the same?");
             if approved.as_ref() == Some(&question) {
                 return Ok(match run(Some(option)).0 {
                     ActionResult::Succeeded(done) => {
