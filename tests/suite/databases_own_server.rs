@@ -93,6 +93,17 @@ fn postgres_gives_its_roles_only_to_another_server() {
         assert_eq!(seen.lines().last(), Some("0 1 f f"), "{database}");
     }
 
+    let allow = |is_allowed| {
+        pg_query(&own.dir, "postgres", &format!("ALTER DATABASE shop ALLOW_CONNECTIONS {is_allowed}"))
+    };
+    allow(false);
+    expect(
+        &restore(&world, &["--only", "shop", "--as", "blind"]),
+        0,
+        "not checked: what was revoked in shop",
+    );
+    allow(true);
+
     let own = start(moved(&world, own));
     expect(&restore(&world, &["--replace", "--to", text(&own.dir)]), 0, "");
     assert_eq!(access(&own.dir), "0 f f f t 7");

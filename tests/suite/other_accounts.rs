@@ -63,6 +63,7 @@ fn what_was_closed_after_the_backup_is_reopened_only_with_consent_and_only_as_fa
         echo pay > files/payroll/list; chmod 644 files/payroll/list; chmod 700 files/payroll
         $LB restore latest --in-place && exit 1 || test $? = 13; test $(stat -c %a files/payroll) = 700
         chmod 600 files/payroll/old; echo more >> files/payroll/old
+        $LB restore latest --in-place 2>&1 | grep 'payroll/old (permissions)'
         for how in never if-newer keep-both; do
             $LB restore latest --in-place --overwrite $how; test $(stat -c %a files/payroll) = 700
         done
@@ -116,7 +117,7 @@ fn an_acl_of_an_earlier_release_follows_an_owner_and_gets_its_names_with_the_nex
 fn the_guards_hold_on_a_replacement_with_another_name_and_other_ids() {
     run_script(
         r#"chmod 755 .; setfacl -bR files; echo old > files/notes; echo plan > files/plan; chown -R anna files/payroll
-        echo 'a passphrase of a test' > phrase; unset LIFEBOAT_REPO LIFEBOAT_IDENTITY LIFEBOAT_CONFIG
+        echo 'a passphrase of a test' > phrase; unset LIFEBOAT_REPO LIFEBOAT_IDENTITY_FILE
         # on HOST ARGUMENTS…: runs the program on a machine with that name, and with a home of its own.
         on() { mkdir -p $1; HOME=$PWD/$1 XDG_CONFIG_HOME=$PWD/$1 LIFEBOAT_CONFIG=$PWD/$1/lifeboat.toml LIFEBOAT_STATE_DIR=$PWD/$1/state \
             LIFEBOAT_CACHE_DIR=$PWD/$1/cache unshare --uts sh -c 'echo $0 > /proc/sys/kernel/hostname; exec $LB "$@"' "$@"; }

@@ -553,3 +553,18 @@ fn a_file_that_is_missing_is_offered_from_an_older_snapshot_of_its_own_host() {
     assert_eq!(run.status, Some(2), "{run:?}");
     assert!(run.stderr.contains(" of neu") && !run.stderr.contains("alt"), "{run:?}");
 }
+
+#[test]
+fn a_directory_that_delete_removes_from_a_files_way_is_listed_as_deleted() {
+    let world = World::new();
+    fs::create_dir(world.path("site")).unwrap();
+    fs::write(world.path("site/page"), "text").unwrap();
+    world.json(&["backup", "site", "--json"]);
+    fs::remove_file(world.path("site/page")).unwrap();
+    fs::create_dir(world.path("site/page")).unwrap();
+    fs::write(world.path("site/page/work"), "new").unwrap();
+    let restore = ["restore", "latest", "--in-place", "--delete", "--json"];
+    assert_eq!(world.json(&[&restore[..], &["--dry-run"]].concat())["counts"]["delete"], 1);
+    assert_eq!(world.json(&restore)["deleted"], 1);
+    assert_eq!(fs::read(world.path("site/page")).unwrap(), b"text");
+}

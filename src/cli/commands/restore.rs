@@ -153,9 +153,10 @@ pub struct Args {
     ///
     /// Deletes only inside directories that are restored and were backed up. Files that no backup would contain
     /// are kept: everything that the backup's patterns, marker files and limits exclude, even if it was created
-    /// since, what the job's patterns exclude today, and the `.lifeboatignore` files with such patterns. Entries that match an --exclude are kept too, and
-    /// so is everything on other file systems mounted there: restore such a directory by its own path to include
-    /// it. Repositories and Lifeboat's own keys, configuration, state and cache are never deleted.
+    /// since, what the job's patterns exclude today, and the `.lifeboatignore` files with such patterns. Entries that
+    /// match an --exclude are kept too, and so is everything on other file systems mounted there: restore such a
+    /// directory by its own path to include it. Repositories and Lifeboat's own keys, configuration, state and cache
+    /// are never deleted.
     #[arg(long)]
     pub delete: bool,
 
@@ -333,9 +334,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
     options.has_originals = indexed.repository().has_made(&snapshot);
-    options.later_rules = snapshot.job.as_ref().filter(|_| args.delete).and_then(|name| {
-        context.settings().ok()?.job.get(name)?.exclude_rules(&context.environment.home()).ok()
-    });
+    options.later_rules = args.delete.then(|| unsaved::later_rules(context, &snapshot)).flatten();
     if indexed.repository().client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }

@@ -129,14 +129,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let selected = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
     refuse_protected(repository, &selected)?;
     let list = SnapshotList::read_for(repository.client(), repository.keyring(), &args.snapshots)?;
-    let filter = FilterArgs::default().preferring_this_machine(context, repository);
-    for name in args.snapshots.iter().filter(|_| !args.exclude.is_empty()) {
-        refuse_guess(
-            repository,
-            (name, &filter),
-            &list.choose(name, &filter, context.clock.now())?.snapshot,
-        )?;
-    }
+    refuse_guesses(args, context, repository, &list)?;
     let all_snapshots = list.snapshots;
     let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
     let changes = RewriteOptions {
@@ -182,15 +175,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         health::update_view_or_warn(context, repository, &context.repository(None)?.title());
     }
     let (copies, holder) = result?;
-    if let Some(holder) = holder {
-        context.output.warning(&format!(
-            "other snapshots, such as {}, have the same contents, so no prune deletes them; with --all in place of the names, \
-             every snapshot is rewritten",
-            holder.short()
-        ));
-    }
-    let removed = selected.iter().zip(&document.snapshots).map(|(old, row)| (old, &row.removed.paths[..]));
-    purge::saved_again(context, removed).iter().for_each(|advice| context.output.warning(advice));
+    advise(context, &selected, &document, holder);
     copies.iter().for_each(|finding| context.output.warning(finding));
     finished?;
     let mut other_disks = None;
@@ -203,6 +188,33 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         CommandOutcome::Done if is_left => CommandOutcome::Reported(ErrorKind::Partial),
         outcome => outcome,
     })
+}
+
+/// Fails if files are to be removed from a snapshot whose name leaves its host or job open.
+fn refuse_guesses(
+    args: &Args,
+    context: &Context,
+    repository: &Repository,
+    list: &SnapshotList,
+) -> Result<(), Failure> {
+    let filter = FilterArgs::default().preferring_this_machine(context, repository);
+    for name in args.snapshots.iter().filter(|_| !args.exclude.is_empty()) {
+        let chosen = list.choose(name, &filter, context.clock.now())?.snapshot;
+        refuse_guess(repository, (name, &filter), &chosen)?;
+    }
+    Ok(())
+}
+
+/// Says where the removed files stay or come back outside the `selected` snapshots. `holder` is another that has them.
+fn advise(context: &Context, selected: &[Snapshot], document: &RewriteOutput, holder: Option<SnapshotId>) {
+    if let Some(holder) = holder {
+        context.output.warning(&format!(
+            "other snapshots, such as {}, have the same contents, so no prune deletes them; --all rewrites every snapshot",
+            holder.short()
+        ));
+    }
+    let removed = selected.iter().zip(&document.snapshots).map(|(old, row)| (old, &row.removed.paths[..]));
+    purge::saved_again(context, removed).iter().for_each(|advice| context.output.warning(advice));
 }
 
 /// Describes what keeps the contents of a removed file in the rewritten `snapshots` themselves.

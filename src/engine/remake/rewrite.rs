@@ -4,7 +4,9 @@
 //! leaves both, and the same command then finds the new ones and forgets the old. Contents are not read, so a
 //! maintainer's key is enough. The decision that forgets them asks the next prune to purge the removed data.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+mod copies;
+
+use std::collections::{HashMap, HashSet};
 use std::vec::IntoIter;
 
 use crate::backup::error::BackupError;
@@ -19,11 +21,9 @@ use crate::remake::sink::with_sink;
 use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::attachment::{Attachment, DIRECTORY};
-use crate::repo::snapshot::engine::DatabaseEngine;
-use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotStats, listing};
+use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotStats};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, encode_entry};
-use crate::repo::validity::decisions::Decisions;
 
 /// Maximum paths listed per snapshot; the rest are only counted.
 const LISTED_MAX: usize = 1000;
@@ -151,89 +151,6 @@ impl<'a> Rewriter<'a> {
     /// Patterns that have not matched anything so far.
     pub fn unmatched_patterns(&self) -> Vec<String> {
         self.filter.unmatched()
-    }
-
-    /// The paths in `snapshots` that no pattern matches, but that are hard links to removed files.
-    pub fn remaining_links(&self, snapshots: &[Snapshot]) -> Result<BTreeSet<String>, RemakeError> {
-        let (mut found, mut seen) = (BTreeSet::new(), HashSet::new());
-        if self.removed_links.is_empty() {
-            return Ok(found);
-        }
-        // The rewrite itself has reported unreadable trees.
-        let mut pending: Vec<_> = snapshots.iter().flat_map(root_of).map(|root| (Vec::new(), root)).collect();
-        while let Some((dir, list)) = pending.pop() {
-            self.source_context.check_interrupt()?;
-            for entry in self.source_context.repository.read_tree(&list).unwrap_or_default() {
-                let path = [&dir[..], b"/", &entry.name].concat();
-                if self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
-                    continue;
-                }
-                if entry.kind == EntryKind::Dir && seen.insert(entry.chunks.key(&path)) {
-                    pending.push((path, entry.chunks));
-                } else if link_key(&entry).is_some_and(|key| self.removed_links.contains(&key)) {
-                    found.insert(show(&path));
-                }
-            }
-        }
-        Ok(found)
-    }
-
-    /// The dumps in `snapshots` that stay, although the patterns match the file that they are a copy of.
-    pub fn remaining_dumps(&self, snapshots: &[Snapshot]) -> BTreeSet<String> {
-        let is_copy = |one: &Attachment| {
-            one.engine().is_some_and(DatabaseEngine::is_file)
-                && one.details.get("path").is_some_and(|path| self.is_removed(path, Some(EntryKind::File)))
-        };
-        snapshots
-            .iter()
-            .flat_map(|old| self.attachments_of(old))
-            .filter(is_copy)
-            .map(|one| one.path)
-            .collect()
-    }
-
-    /// The forgotten snapshots in which the patterns match. Unless it `is_preview`, [`Rewriter::finish`] asks for their purge.
-    pub fn purge_forgotten(&mut self, is_preview: bool) -> Result<Vec<SnapshotId>, RemakeError> {
-        let repository = self.source_context.repository.repository();
-        let (client, keyring) = (repository.client(), repository.keyring());
-        let decisions = Decisions::read(client, keyring)?;
-        let mut found = Vec::new();
-        for old in listing::list_all(client, keyring)?.into_iter().flat_map(|entry| entry.snapshot) {
-            if decisions.is_forgotten(&old.id) && !decisions.has_removed_files(&old.id) {
-                match self.preview(&old) {
-                    Ok(result) => found.extend((result.removed.count > 0).then_some(old.id)),
-                    Err(error) if error.affects_one_snapshot() => {}
-                    Err(error) => return Err(error),
-                }
-            }
-        }
-        // A preview has stored none of the trees that it has cached.
-        self.tree_cache.clear();
-        if !is_preview && !found.is_empty() {
-            self.replaced.extend(&found);
-            self.has_removed = true;
-        }
-        Ok(found)
-    }
-
-    /// The first of `others` in which the patterns match a file with contents that were removed. A prune cannot delete those.
-    /// Call it last.
-    pub fn first_holder<'s>(
-        &mut self,
-        others: impl Iterator<Item = &'s Snapshot>,
-    ) -> Result<Option<SnapshotId>, RemakeError> {
-        let removed = std::mem::take(&mut self.removed_contents);
-        self.tree_cache.clear();
-        for other in others.filter(|_| !removed.is_empty()) {
-            match self.preview(other) {
-                Err(error) if !error.affects_one_snapshot() => return Err(error),
-                _ if self.removed_contents.drain().any(|key| removed.contains(&key)) => {
-                    return Ok(Some(other.id));
-                }
-                _ => {}
-            }
-        }
-        Ok(None)
     }
 
     /// Applies the changes to `old`, but writes nothing.

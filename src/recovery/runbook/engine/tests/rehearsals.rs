@@ -26,7 +26,7 @@ fn whatever_can_change_something_is_skipped_unless_it_opts_in_also_in_nested_run
     assert_eq!((state.status_label(), world.effects()), ("done", vec!["chosen".to_owned()]));
     let commands = [
         "plan build p --json",
-        "restore latest --target=/staged/files --verify --delete --unambiguous --json",
+        "restore latest --target=/staged/files --verify --overwrite=never --delete --unambiguous --json",
         "drill --keep=/staged/hosts --json",
         "database restore latest --replace --dry-run --unambiguous --json",
         "recover --if-versioned --json",
