@@ -271,6 +271,36 @@ fn a_host_with_only_backdated_snapshots_is_rescued_but_not_reported_as_complete(
 }
 
 #[test]
+#[ignore = "system"]
+fn a_date_finds_the_backup_of_a_slow_clock_before_an_import_but_not_a_writers_forgery() {
+    if !are_there(&["faketime"]) {
+        return;
+    }
+    for (key, expected) in [("--quiet", "backed up"), ("--identity web1", "imported")] {
+        let site = Site::new();
+        site.key("web1", "--role writer --host web1");
+        fs::create_dir_all(site.0.path("data")).unwrap();
+        fs::write(site.file(), "imported").unwrap();
+        assert!(
+            Command::new("tar")
+                .args(["-cPf", "old.tar"])
+                .arg(site.file())
+                .current_dir(site.0.path(""))
+                .status()
+                .unwrap()
+                .success()
+        );
+        site.ends(0, "import tar old.tar --host web1 --time 2020-01-01");
+        site.back_up(&["faketime", "-f", "-9d"], "one", "backed up", &format!("--host web1 {key}"));
+        let found = site.ends(0, &format!("cat yesterday@web1:{}", site.file()));
+        assert!(
+            found.stdout == expected && found.stderr.contains("newer than a repository record"),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
 fn latest_means_this_host_although_another_has_a_newer_snapshot() {
     let site = Site::new();
     site.back_up(&[], "admin", "own", "--quiet");

@@ -211,13 +211,16 @@ impl Snapshot {
     /// The import metadata, unless a writer signed it. Otherwise an attacker with a stolen key could block the import
     /// of the real snapshot, and keep forged snapshots from being forgotten.
     pub fn trusted_import(&self) -> Option<&ImportSource> {
-        self.imported.as_ref().filter(|_| self.signer.as_ref().is_none_or(|by| by.role >= Role::Maintainer))
+        self.imported.as_ref().filter(|_| self.is_by_maintainer())
+    }
+
+    fn is_by_maintainer(&self) -> bool {
+        self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer)
     }
 
     /// True if a maintainer has made this snapshot from another one.
     fn is_derived(&self) -> bool {
-        let is_trusted = self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer);
-        is_trusted && (self.origin.is_some() || self.replaces.is_some())
+        self.is_by_maintainer() && (self.origin.is_some() || self.replaces.is_some())
     }
 
     /// True if this snapshot has faults and was made from another, which may have fewer.

@@ -229,8 +229,12 @@ impl SnapshotList {
                 let newest_by_claim = newest(&|snapshot| snapshot.time <= time.last);
                 let counter_evidence =
                     |snapshot: &Snapshot| self.dates.evidence_of_later_start(snapshot, time.last);
+                // A slow clock has also read the time that was asked for, so an import of any age is the worse answer.
+                let has_slow_clock =
+                    newest_by_claim.is_some_and(|at| self.dates.suggests_slow_clock(candidates[at]));
                 let newest_by_evidence =
-                    newest(&|snapshot| snapshot.time <= time.last && counter_evidence(snapshot).is_none());
+                    newest(&|snapshot| snapshot.time <= time.last && counter_evidence(snapshot).is_none())
+                        .filter(|at| !has_slow_clock || candidates[*at].imported.is_none());
                 date_warning = newest_by_claim.and_then(|at| {
                     Some(misdated_warning(
                         candidates[at],
@@ -473,7 +477,7 @@ pub fn misdated_warning(snapshot: &Snapshot, evidence: EarliestCompletion, is_sk
     if is_skipped {
         format!("skipped {snapshot}: {why}; use its id to choose it")
     } else {
-        format!("{snapshot}, may be newer than its date: {why}; there is no earlier snapshot")
+        format!("{snapshot}, may be newer than its date: {why}; there is no earlier backup")
     }
 }
 

@@ -201,6 +201,14 @@ impl DateEvidence {
         (began.plus(Duration::from_secs(clock_error_seconds.unsigned_abs())) > time).then_some(completion)
     }
 
+    /// Whether `snapshot` is only contradicted by the clock that has dated the repository's own records. Its key must be one
+    /// that may import under any date, and so gains nothing by a forgery.
+    pub(crate) fn suggests_slow_clock(&self, snapshot: &Snapshot) -> bool {
+        snapshot.is_by_maintainer()
+            && snapshot.dating.began.is_none()
+            && self.earliest_completion(snapshot).source == DateSource::Epoch
+    }
+
     /// The `dating` of a snapshot that is made from `snapshot`.
     pub(crate) fn dating_for_derived(&self, snapshot: &Snapshot) -> DateClaims {
         let not_before =
