@@ -203,7 +203,7 @@ impl MountEntry {
 
     /// Whether a request may wait for ever, for a server or a daemon.
     pub(crate) fn may_hang(&self) -> bool {
-        !self.is_local() && !["tmpfs", "overlay"].contains(&self.fs_type.as_str())
+        !self.is_local() && !self.is_pseudo_fs() && !["tmpfs", "overlay"].contains(&self.fs_type.as_str())
     }
 
     /// Whether this is a FUSE mount. Device-backed ones have the type `fuseblk` and do not count.

@@ -15,8 +15,9 @@ pub(in crate::restore) struct Originals {
 
 impl Originals {
     pub fn among(mounts: &MountTable) -> Self {
-        let avoided = mounts.iter().filter(|mount| mount.may_hang()).map(|mount| mount.mount_point.clone());
-        Self { avoided: avoided.collect() }
+        // If the root's file system hung, this program would not run.
+        let avoided = mounts.iter().filter(|mount| mount.may_hang() && mount.mount_point != Path::new("/"));
+        Self { avoided: avoided.map(|mount| mount.mount_point.clone()).collect() }
     }
 
     /// The entry at the absolute `path`, if there is one that can be looked at.
@@ -28,8 +29,9 @@ impl Originals {
 
 #[test]
 fn a_share_is_not_looked_at() {
-    let mounts = b"1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:50 / /usr rw - nfs4 nas:/usr rw\n";
+    let mounts = b"1 0 8:1 / / rw - virtiofs root rw\n2 1 0:50 / /usr rw - nfs4 nas:/usr rw\n\
+                   3 1 0:5 / /dev rw - devtmpfs udev rw\n";
     let originals = Originals::among(&MountTable::parse(mounts));
-    let found = ["/etc", "/usr", "/usr/bin"].map(|path| originals.stat(Path::new(path)).is_some());
-    assert_eq!(found, [true, false, false]);
+    let found = ["/etc", "/dev", "/usr", "/usr/bin"].map(|path| originals.stat(Path::new(path)).is_some());
+    assert_eq!(found, [true, true, false, false]);
 }
