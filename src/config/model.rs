@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use engine::filter::{ExcludeRules, Filter, FilterOptions, read_exclude_file};
+use engine::filter::{ExcludeRules, FilterOptions, JobExcludes};
 use engine::sys::home::HomeDir;
 use machine::capture::contribute::BootTestSpec;
 use machine::container::compose::ProjectName;
@@ -217,19 +217,27 @@ impl JobSettings {
         self.system == Some(true) && self.sources.iter().any(|source| source.as_os_str() == "/")
     }
 
-    /// The job's patterns; `home` is for those that begin with `~`.
-    pub fn exclude_rules(&self, home: &HomeDir) -> Result<ExcludeRules, String> {
-        let files: Result<_, _> = self.exclude_files.iter().map(|file| read_exclude_file(file)).collect();
+    /// What the job leaves out; `home` is for patterns that begin with `~`.
+    pub fn excludes(&self, home: &HomeDir) -> JobExcludes {
         let options = FilterOptions {
             exclude: self.exclude.clone(),
             iexclude: self.iexclude.clone(),
-            exclude_files: files.map_err(|error| error.to_string())?,
+            exclude_caches: self.exclude_caches.unwrap_or(false),
+            exclude_if_present: self.exclude_if_present.clone(),
+            larger_than: self.exclude_larger_than.filter(|limit| *limit > 0),
+            nodump: self.nodump.unwrap_or(false),
+            xattr_names: self.exclude_xattrs.clone(),
             one_file_system: self.one_file_system.unwrap_or(false),
             home: home.clone(),
             sources: self.sources.clone(),
             ..FilterOptions::default()
         };
-        Ok(Filter::new(options).map_err(|error| error.to_string())?.snapshot_rules().unwrap_or_default())
+        JobExcludes { options, files: self.exclude_files.clone() }
+    }
+
+    /// The same, as a snapshot would store it.
+    pub fn exclude_rules(&self, home: &HomeDir) -> Result<ExcludeRules, String> {
+        Ok(self.excludes(home).compile()?.snapshot_rules().unwrap_or_default())
     }
 
     pub fn boot_test_spec(&self) -> BootTestSpec {

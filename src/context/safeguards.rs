@@ -58,12 +58,14 @@ pub fn protected_paths(
     let rclone_file = choice
         .filter(|choice| choice.rclone_addresses().next().is_some())
         .and_then(|choice| choice.store_options.rclone.config_file.as_ref());
+    let (jobs, home) = (&context.settings()?.job, context.environment.home());
     Ok(ProtectedPaths {
         stores: directories(choice.into_iter().flat_map(RepositoryChoice::urls)),
         other_stores: directories(other_urls),
         local_dirs: vec![absolute(context.state_dir()?), absolute(context.cache_dir()?)],
         key_files: identities.chain(passphrase).map(absolute).collect(),
         config_files: other_keys.chain(&file).chain(rclone_file).map(absolute).collect(),
+        job_excludes: jobs.iter().map(|(name, job)| (name.clone(), job.excludes(&home))).collect(),
     })
 }
 

@@ -32,6 +32,7 @@ use recovery::rescue::components::is_selected;
 
 use crate::Context;
 use crate::exit::Failure;
+use crate::published::recovered_host;
 
 const SERIES_LISTED_MAX: usize = 10;
 
@@ -287,7 +288,13 @@ pub(crate) fn print_notes(
         context.output.warn(warning);
     }
     if let Some(note) = &chosen.note {
-        context.output.note(note);
+        let lost_host =
+            recovered_host(context).filter(|host| name.host.is_none() && *host != chosen.snapshot.host);
+        let other = lost_host.map(|host| SnapshotName { host: Some(host), ..name.clone() });
+        let other = other.map(|name| {
+            format!("; that of the host that this one replaces is {}", escape::text(&name.to_string()))
+        });
+        context.output.note(&format!("{note}{}", other.unwrap_or_default()));
     }
     chosen.snapshot
 }

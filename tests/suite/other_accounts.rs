@@ -132,6 +132,7 @@ fn the_guards_hold_on_a_replacement_with_another_name_and_other_ids() {
         test $(cat files/notes) = new; test ! -e files/plan
         on fresh restore latest@web1:$PWD/files --in-place --overwrite never
         test $(cat files/notes) = new; test $(readers files) = 41002
-        on fresh setup $quietly; on fresh restore latest@web1:$PWD/files --in-place; test $(cat files/notes) = old"#,
+        on fresh setup $quietly; on fresh restore latest@web1:$PWD/files --in-place; test $(cat files/notes) = old
+        on fresh restore latest --target own 2> told; grep 'replaces is latest@web1' told"#,
     );
 }

@@ -109,8 +109,9 @@ fn a_restore_follows_the_chunks_that_a_prune_moves_and_reports_no_damage() {
     options.selection.subpath = Some(world.path(source).into_os_string().into_encoded_bytes());
     let (restore_source, interrupt) = (RepositorySource::new(&indexed).unwrap(), Interrupt::default());
     let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::uniform(None));
-    let (stores, other_stores, local_dirs, key_files, config_files) = Default::default();
-    let protected = &ProtectedPaths { stores, other_stores, local_dirs, key_files, config_files };
+    let (stores, other_stores, local_dirs, key_files, config_files, job_excludes) = Default::default();
+    let protected =
+        &ProtectedPaths { stores, other_stores, local_dirs, key_files, config_files, job_excludes };
     let guards = RestoreGuards { protected, trust, user_excludes: &[] };
     let planned =
         plan(&restore_source, &origin_of(&snapshot).unwrap(), &options, guards, &NullMonitor, &interrupt)

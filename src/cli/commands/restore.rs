@@ -153,7 +153,7 @@ pub struct Args {
     ///
     /// Deletes only inside directories that are restored and were backed up. Files that no backup would contain
     /// are kept: everything that the backup's patterns, marker files and limits exclude, even if it was created
-    /// since, what the job's patterns exclude today, and the `.lifeboatignore` files with such patterns. Entries that
+    /// since, what the job excludes today, and the `.lifeboatignore` files with such patterns. Entries that
     /// match an --exclude are kept too, and so is everything on other file systems mounted there: restore such a
     /// directory by its own path to include it. Repositories and Lifeboat's own keys, configuration, state and cache
     /// are never deleted.
@@ -333,8 +333,6 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         ));
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
-    options.has_originals = indexed.repository().has_made(&snapshot);
-    options.later_rules = args.delete.then(|| unsaved::later_rules(context, &snapshot)).flatten();
     if indexed.repository().client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }

@@ -308,12 +308,9 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
         ));
     }
     if !document.forgotten.is_empty() {
-        let count = format::pluralize(
-            document.forgotten.len() as u64,
-            "forgotten snapshot has",
-            "forgotten snapshots have",
-        );
-        text.push_str(&format!("{count} a match too\n"));
+        let count =
+            format::pluralize(document.forgotten.len() as u64, "forgotten snapshot", "forgotten snapshots");
+        text.push_str(&format!("{count} may have these files too\n"));
     }
     if document.has_removed() {
         text.push_str(

@@ -35,7 +35,7 @@ use self::builtin::{BuiltinExcludes, KernelFiles};
 pub use self::lints::{PatternLint, lint_pattern};
 use self::markers::MarkerFile;
 pub(crate) use self::markers::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
-pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
+pub use self::options::{FilterOptions, JobExcludes, check_pattern, read_exclude_file};
 use self::pattern::FilterRule;
 pub use self::reason::{ExcludeReason, FilterError};
 pub use self::relative::typed_pattern;
@@ -253,6 +253,11 @@ impl DirFilter {
         }
         let layers = RuleLayer::new(Arc::new(rules), path, self.layers);
         Self::new(self.criteria, self.source, self.builtin, Some(layers))
+    }
+
+    /// True if a file in a directory can exclude all its contents.
+    pub(crate) fn has_markers(&self) -> bool {
+        self.criteria.caches || !self.criteria.markers.is_empty()
     }
 
     /// The reason, if all the contents of `dir` are excluded.

@@ -4,6 +4,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::base::error_kind::chain;
+use crate::filter::Filter;
 use crate::filter::links::resolve_symlinks;
 use crate::filter::pattern::{self, FilterRule, PatternOrigin};
 use crate::filter::reason::FilterError;
@@ -68,6 +70,26 @@ impl Default for FilterOptions {
             home: HomeDir::default(),
             sources: Vec::new(),
         }
+    }
+}
+
+/// What a job leaves out. Its exclude files are read only on demand, because they may be lost, or on a dead file server.
+#[derive(Clone, Debug)]
+pub struct JobExcludes {
+    pub options: FilterOptions,
+    pub files: Vec<PathBuf>,
+}
+
+impl JobExcludes {
+    /// The options, with the contents of the exclude files.
+    pub fn read(self) -> SysResult<FilterOptions> {
+        let exclude_files =
+            self.files.iter().map(|path| read_exclude_file(path)).collect::<SysResult<_>>()?;
+        Ok(FilterOptions { exclude_files, ..self.options })
+    }
+
+    pub fn compile(self) -> Result<Filter, String> {
+        Filter::new(self.read().map_err(|error| chain(&error))?).map_err(|error| error.to_string())
     }
 }
 

@@ -11,11 +11,13 @@ pub(super) mod skip;
 pub mod trust;
 pub mod unsaved;
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use crate::filter::JobExcludes;
 use crate::restore::guard::trust::AuthorTrust;
 use crate::restore::options::RestoreOptions;
 use crate::restore::source::SnapshotToRestore;
@@ -47,6 +49,8 @@ pub struct ProtectedPaths {
     pub key_files: Vec<PathBuf>,
     /// The configuration and other key files, which a snapshot's version may replace.
     pub config_files: Vec<PathBuf>,
+    /// What each job excludes today, by its name. No later snapshot has those files, so a restore of the job keeps them.
+    pub job_excludes: BTreeMap<String, JobExcludes>,
 }
 
 /// For tests whose targets hold nothing of Lifeboat's.
@@ -57,6 +61,7 @@ pub(crate) static UNPROTECTED: ProtectedPaths = ProtectedPaths {
     local_dirs: Vec::new(),
     key_files: Vec::new(),
     config_files: Vec::new(),
+    job_excludes: BTreeMap::new(),
 };
 
 /// Why nothing is written.
@@ -78,6 +83,8 @@ pub enum RestoreRefusal {
     DeletesSiblings { original_path: PathBuf, target: PathBuf },
     #[error("{}; nothing was changed", describe_unmatched_excludes(.0))]
     UnmatchedExcludes(Vec<String>),
+    #[error("--delete might remove files that the job excludes: {0}; nothing was changed")]
+    UnknownExcludes(String),
 }
 
 impl RestoreRefusal {
@@ -93,6 +100,9 @@ impl RestoreRefusal {
             }
             RestoreRefusal::UnmatchedExcludes(_) => {
                 "correct or remove the pattern: a name matches at any depth, /PATH only from the top".into()
+            }
+            RestoreRefusal::UnknownExcludes(_) => {
+                "restore or correct the job's exclude file first, or omit --delete (in a plan or runbook, `delete`)".into()
             }
         }
     }

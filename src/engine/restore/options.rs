@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::budget::MemoryBudget;
 use crate::base::time::Timestamp;
-use crate::filter::ExcludeRules;
 use crate::store::window::{REMOTE_GAP_BYTES, REQUESTS_MAX};
 use crate::sys::exact_path;
 use crate::sys::parallel;
@@ -136,13 +135,9 @@ pub struct RestoreOptions {
     pub file_name: Option<Vec<u8>>,
     /// Remove entries from restored directories that the snapshot does not have.
     pub delete: bool,
-    /// The job's rules of today. What they exclude is in no later snapshot either, so it is not deleted.
-    pub later_rules: Option<ExcludeRules>,
     /// Read back and compare every restored file.
     pub verify: bool,
     pub owners: OwnerPolicy,
-    /// The snapshot is this machine's, so the files at its paths show what has been closed to other accounts since.
-    pub has_originals: bool,
     /// Leave out device nodes, for targets that refuse them.
     pub skips_devices: bool,
     /// Restore extended attributes, which include ACLs.
@@ -173,10 +168,8 @@ impl RestoreOptions {
             overwrite: OverwriteMode::default(),
             file_name: None,
             delete: false,
-            later_rules: None,
             verify: false,
             owners: OwnerPolicy::default(),
-            has_originals: false,
             skips_devices: false,
             xattrs: true,
             sparse: false,

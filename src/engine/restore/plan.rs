@@ -160,7 +160,7 @@ pub fn plan(
     };
     let protected_inodes = ProtectedInodes::of(guards.protected);
     let walk = |withheld| {
-        let (restrictions, progress) = ((&protected_inodes, withheld), (monitor, interrupt));
+        let (restrictions, progress) = ((guards, &protected_inodes, withheld), (monitor, interrupt));
         let planner = RestorePlanner::new(
             source,
             origin,
@@ -207,7 +207,7 @@ pub fn plan(
         warnings,
         counts: PlanCounts::default(),
     };
-    plan.check_excludes(options)?;
+    plan.check_excludes(options, draft.job_excludes_error)?;
     plan.counts = plan.compute_counts();
     plan.cold_packs = cold::find(source, &plan.packs_read())?;
     monitor.event(MonitorEvent::Total { files: plan.counts.files, bytes: plan.counts.restore_bytes });
@@ -316,14 +316,20 @@ impl RestorePlan {
         numbers.filter(move |number| is_new(self.items.get(*number))).map(|number| self.items.path(number))
     }
 
-    /// Refuses to delete anything if a pattern that a person wrote has matched nothing.
-    fn check_excludes(&self, options: &RestoreOptions) -> Result<(), RestoreRefusal> {
+    /// Refuses to delete anything if a pattern that a person wrote has matched nothing, or the job's could not be read.
+    fn check_excludes(
+        &self,
+        options: &RestoreOptions,
+        job_error: Option<String>,
+    ) -> Result<(), RestoreRefusal> {
         let has_removals =
             || !self.deletions.is_empty() || self.items.list().iter().any(|item| item.replaces_other_kind);
         if options.delete && !self.unmatched_excludes.is_empty() && has_removals() {
             return Err(RestoreRefusal::UnmatchedExcludes(self.unmatched_excludes.clone()));
         }
-        Ok(())
+        job_error
+            .filter(|_| has_removals())
+            .map_or(Ok(()), |error| Err(RestoreRefusal::UnknownExcludes(error)))
     }
 
     fn compute_counts(&self) -> PlanCounts {

@@ -231,5 +231,6 @@ pub fn origin_of(snapshot: &Snapshot) -> Result<SnapshotToRestore, SourceError> 
         root,
         sources: snapshot.sources.clone(),
         missing_sources: snapshot.missing.clone(),
+        job: snapshot.job.clone(),
     })
 }

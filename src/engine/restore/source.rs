@@ -123,4 +123,5 @@ pub struct SnapshotToRestore {
     pub sources: Vec<String>,
     /// Sources that the backup could not reach.
     pub missing_sources: Vec<String>,
+    pub job: Option<String>,
 }

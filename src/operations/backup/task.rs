@@ -17,8 +17,7 @@ use context::exit::Failure;
 use engine::backup::options::{BackupOptions, BackupSource};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Clock as _;
-use engine::filter::{ExcludeRules, Filter};
-use engine::filter::{FilterOptions, read_exclude_file};
+use engine::filter::{ExcludeRules, Filter, FilterOptions};
 use engine::sources::files_cache::IgnoredMetadata;
 use engine::sources::path_list;
 use engine::sys::child_session::InterruptibleStdin;
@@ -304,35 +303,28 @@ fn filter_options(
     context: &Context,
     settings: Option<&JobSettings>,
 ) -> Result<FilterOptions, Failure> {
-    let default = JobSettings::default();
-    let job = settings.unwrap_or(&default);
     let text = |name: &OsString| {
         name.clone()
             .into_string()
             .map_err(|name| Failure::usage(format!("{} is not UTF-8 text", escape::path(&name))))
     };
     let texts = |names: &[OsString]| names.iter().map(text).collect::<Result<Vec<String>, Failure>>();
-    let joined = |first: &[String], second: Vec<String>| first.iter().cloned().chain(second).collect();
-    let mut exclude_files = Vec::new();
-    for path in job.exclude_files.iter().chain(&excludes.exclude_file) {
-        let read = read_exclude_file(path);
-        exclude_files.push(
-            read.map_err(|error| Failure::from_error(ErrorKind::Usage, &error).context("the exclude file"))?,
-        );
-    }
+    let mut job = settings.unwrap_or(&JobSettings::default()).excludes(&context.environment.home());
+    job.files.extend_from_slice(&excludes.exclude_file);
+    let job = job
+        .read()
+        .map_err(|error| Failure::from_error(ErrorKind::Usage, &error).context("the exclude file"))?;
     Ok(FilterOptions {
-        exclude: joined(&job.exclude, excludes.exclude.clone()),
-        iexclude: joined(&job.iexclude, excludes.iexclude.clone()),
-        exclude_files,
-        exclude_caches: excludes.exclude_caches || job.exclude_caches.unwrap_or(false),
-        exclude_if_present: joined(&job.exclude_if_present, texts(&excludes.exclude_if_present)?),
-        larger_than: excludes.exclude_larger_than.or(job.exclude_larger_than).filter(|limit| *limit > 0),
-        nodump: excludes.nodump || job.nodump.unwrap_or(false),
-        xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
-        one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
+        exclude: [job.exclude, excludes.exclude.clone()].concat(),
+        iexclude: [job.iexclude, excludes.iexclude.clone()].concat(),
+        exclude_caches: excludes.exclude_caches || job.exclude_caches,
+        exclude_if_present: [job.exclude_if_present, texts(&excludes.exclude_if_present)?].concat(),
+        larger_than: excludes.exclude_larger_than.or(job.larger_than).filter(|limit| *limit > 0),
+        nodump: excludes.nodump || job.nodump,
+        xattr_names: [job.xattr_names, texts(&excludes.exclude_xattr)?].concat(),
+        one_file_system: excludes.one_file_system || job.one_file_system,
         own_dirs: context.repository_directories(settings),
-        home: context.environment.home(),
-        ..FilterOptions::default()
+        ..job
     })
 }
 

@@ -93,6 +93,9 @@ closed_since_its_backup() {
   if ((SEED % 2)); then chmod go= "$1"; else chmod go= "$(dirname "$1")"; fi
 }
 
+# job_gains LINE…: adds keys to the job `files`.
+job_gains() { printf '%s\n' "$@" | sed -i '/^schedule = /r /dev/stdin' lifeboat.toml; }
+
 # maria SQL, pg DATABASE SQL: ask the servers that the test has started.
 maria() { mariadb --no-defaults -uroot -NB -S "$MARIADB/s" -e "$1"; }
 pg() { psql -XqAt -v ON_ERROR_STOP=1 -U postgres -h "$POSTGRES" -d "$1" -c "$2"; }

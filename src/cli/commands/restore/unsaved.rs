@@ -3,7 +3,6 @@
 use context::consent::{self, ITEMS_SHOWN, Question};
 use context::exit::Failure;
 use context::{Context, selection};
-use engine::filter::ExcludeRules;
 use engine::repo::snapshot::Snapshot;
 use engine::restore::databases::in_use::find_databases_in_use;
 use engine::restore::error::RestoreError;
@@ -55,13 +54,4 @@ pub(super) fn clear(
         }
     })?;
     Ok(Clearance::by_consent())
-}
-
-/// What the job of `snapshot` excludes today, if this machine has it. A file of patterns may be among what is to be restored.
-pub(super) fn later_rules(context: &Context, snapshot: &Snapshot) -> Option<ExcludeRules> {
-    let job = context.settings().ok()?.job.get(snapshot.job.as_ref()?)?;
-    let warn = |why: &String| {
-        context.output.warning(&format!("--delete follows only the snapshot's patterns: {why}"))
-    };
-    job.exclude_rules(&context.environment.home()).inspect_err(warn).ok()
 }

@@ -8,10 +8,10 @@ use crate::browse::browse_context::root_of;
 use crate::remake::error::RemakeError;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::engine::DatabaseEngine;
-use crate::repo::snapshot::{Snapshot, listing};
+use crate::repo::snapshot::{Snapshot, StoredSnapshot, listing};
 use crate::repo::tree::EntryKind;
 use crate::repo::tree::lookup::show;
-use crate::repo::validity::decisions::Decisions;
+use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 
 impl Rewriter<'_> {
     /// The paths in `snapshots` that no pattern matches, but that are hard links to removed files.
@@ -53,20 +53,26 @@ impl Rewriter<'_> {
             .collect()
     }
 
-    /// The forgotten snapshots in which the patterns match. Unless it `is_preview`, [`Rewriter::finish`] asks for their purge.
+    /// The forgotten snapshots in which the patterns match, or may match in a damaged part. Unless it `is_preview`,
+    /// [`Rewriter::finish`] asks for their purge.
     pub fn purge_forgotten(&mut self, is_preview: bool) -> Result<Vec<SnapshotId>, RemakeError> {
         let repository = self.source_context.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());
-        let decisions = Decisions::read(client, keyring)?;
+        let visibility = Visibility::read(client, keyring)?;
+        let decisions = &visibility.decisions;
         let mut found = Vec::new();
-        for old in listing::list_all(client, keyring)?.into_iter().flat_map(|entry| entry.snapshot) {
-            if decisions.is_forgotten(&old.id) && !decisions.has_removed_files(&old.id) {
-                match self.preview(&old) {
-                    Ok(result) => found.extend((result.removed.count > 0).then_some(old.id)),
-                    Err(error) if error.affects_one_snapshot() => {}
-                    Err(error) => return Err(error),
-                }
+        for StoredSnapshot { id, snapshot, .. } in listing::list_all(client, keyring)? {
+            if !decisions.is_forgotten(&id) || decisions.has_removed_files(&id) {
+                continue;
             }
+            let may_match = match snapshot.map(|old| (self.preview(&old), old)) {
+                Ok((Ok(result), _)) => result.removed.count > 0,
+                Ok((Err(error), _)) if !error.affects_one_snapshot() => return Err(error),
+                // A prune may have deleted its trees.
+                Ok((Err(_), old)) => visibility.undelete_outcome(&old) != UndeleteOutcome::TooLate,
+                Err(_) => true,
+            };
+            found.extend(may_match.then_some(id));
         }
         // A preview has stored none of the trees that it has cached.
         self.tree_cache.clear();

@@ -61,6 +61,11 @@ impl<'a> AuthorTrust<'a> {
         Self { author: None, overrides }
     }
 
+    /// Whether this machine is the author, so that the files at the snapshot's paths are its originals.
+    pub(in crate::restore) fn is_this_machine(&self) -> bool {
+        self.author.is_some_and(|(repository, snapshot)| repository.has_made(snapshot))
+    }
+
     /// What is withheld. Lists the repository's keys, unless the user has decided everything.
     pub fn withheld(&self) -> WithheldFeatures {
         let is_known = |(repository, snapshot): (&Repository, &Snapshot)| {

@@ -31,14 +31,14 @@ impl RestorePlanner<'_> {
             (entry.mode, is_confined) = (entry.mode & !only_for_group, true);
         }
         // Whoever keeps the existing files keeps their protection, also in a copy elsewhere.
-        let is_new = existing.is_none() || self.previous_journal.is_some();
-        if is_new && self.options.overwrite.may_keep() && self.exposes_original(frame, entry) {
+        let existing = existing.filter(|stat| !self.is_unfinished(entry, stat));
+        if existing.is_none() && self.options.overwrite.may_keep() && self.exposes_original(frame, entry) {
             (entry.mode, is_confined) = (mode_without_acl(entry.mode, &entry.xattrs) & !0o077, true);
             entry.xattrs.retain(|(name, _)| name != ACCESS_ACL);
         }
         self.draft.confined_count += u64::from(is_confined);
-        // The same holds for a copy beside a file. An interrupted restore has closed the directories itself.
-        if let Some(stat) = existing.filter(|stat| stat.kind == entry.kind && self.previous_journal.is_none())
+        // The same holds for a copy beside a file.
+        if let Some(stat) = existing.filter(|stat| stat.kind == entry.kind)
             && self.options.overwrite.may_keep()
             && entry.mode & !stat.mode12 & 0o055 != 0
         {
@@ -54,11 +54,10 @@ impl RestorePlanner<'_> {
         entry: &TreeEntry,
         existing: Option<(&DirHandle, &Stat)>,
     ) -> bool {
-        // A restore keeps its files private until they are complete.
-        if frame.audiences.is_private() || self.previous_journal.is_some() {
+        if frame.audiences.is_private() {
             return false;
         }
-        match existing {
+        match existing.filter(|(_, stat)| !self.is_unfinished(entry, stat)) {
             // Elsewhere, a closed directory may only have been made for the restore.
             Some((dir, stat))
                 if is_closed(stat, entry) && (self.is_in_place || stat.kind == EntryKind::File) =>
@@ -71,6 +70,15 @@ impl RestorePlanner<'_> {
         }
     }
 
+    /// Whether an interrupted restore may have left `stat` in the place of `entry`. It keeps both files and new directories
+    /// private until they are complete, so their modes say nothing about what a person has closed.
+    fn is_unfinished(&self, entry: &TreeEntry, stat: &Stat) -> bool {
+        self.previous_journal.is_some_and(|past| match stat.kind {
+            EntryKind::Dir => stat.btime.zip(past.created_at).is_none_or(|(made, began)| made >= began),
+            _ => (stat.size, stat.mtime) != (entry.size, entry.mtime) && !past.was_kept(&self.current_path),
+        })
+    }
+
     /// Whether `entry` is a copy that others can read, of an original that they cannot.
     fn exposes_original(&self, frame: &PlanFrame, entry: &TreeEntry) -> bool {
         let is_open_copy = !self.is_in_place && !frame.audiences.is_private() && entry.mode & 0o055 != 0;
@@ -80,10 +88,11 @@ impl RestorePlanner<'_> {
             || originals.stat(&path_of(path)).is_some_and(|stat| is_closed(&stat, entry))
     }
 
-    /// Plans the closures in the directory of `frame`, whose deletions begin at `first_deletion`.
-    pub(super) fn plan_closures(&mut self, frame: &PlanFrame, first_deletion: usize) {
-        // An interrupted restore has closed the directories itself.
-        if !frame.audiences.is_reopened() || self.previous_journal.is_some() {
+    /// Plans the closures in the directory `entry` of `frame`, whose deletions begin at `first_deletion`.
+    pub(super) fn plan_closures(&mut self, frame: &PlanFrame, entry: &TreeEntry, first_deletion: usize) {
+        if !frame.audiences.is_reopened()
+            || frame.stat.as_ref().is_some_and(|stat| self.is_unfinished(entry, stat))
+        {
             return;
         }
         // A directory that cannot be listed is reported for its entries.

@@ -12,7 +12,7 @@ use crate::restore::plan::extraneous::crosses_file_system;
 use crate::restore::plan::items::{EntryAction, PlanItem};
 use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::walk::{DirAccess, DirScope, PlanFrame, RestorePlanner};
-use crate::sys::dir::DirHandle;
+use crate::sys::dir::{DirHandle, StatEntry};
 use crate::sys::error::SysResult;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
@@ -108,7 +108,7 @@ impl RestorePlanner<'_> {
         let (stat, destination) =
             existing_dir.map_or((None, None), |there| (Some(there.stat), there.destination));
         let (rules, colliding) =
-            self.rules_and_collisions(parent, &entries, stat.as_ref(), existing.as_ref());
+            self.rules_and_collisions(parent, (entry, &entries), stat.as_ref(), existing.as_ref());
         let frame = PlanFrame {
             item,
             tree: entry.chunks.clone(),
@@ -136,14 +136,16 @@ impl RestorePlanner<'_> {
     fn rules_and_collisions(
         &mut self,
         parent: &PlanFrame,
-        entries: &DirEntryQueue,
+        (entry, entries): (&TreeEntry, &DirEntryQueue),
         existing_stat: Option<&Stat>,
         existing: Option<&DirAccess>,
     ) -> (Option<DirFilter>, HashSet<Vec<u8>>) {
         // A failure to open the directory is reported later, for its entries.
         let dir = self.open(existing).ok().flatten();
-        let rules = existing_stat
-            .and_then(|there| self.rules_inside(parent.rules.as_ref(), entries, there, dir.as_ref()));
+        let rules = existing_stat.filter(|_| self.options.delete).and_then(|there| {
+            let listed = StatEntry { name: entry.name.clone(), stat: there.clone() };
+            self.rules_inside(self.inherited_rules(parent, &listed).as_ref(), entries, there, dir.as_ref())
+        });
         (rules, dir.map(|dir| case_folding::collisions(&dir, entries)).unwrap_or_default())
     }
 

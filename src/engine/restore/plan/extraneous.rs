@@ -87,13 +87,6 @@ impl RestorePlanner<'_> {
             self.warn_not_deleted(&format!("the backup could not reach {}", show_path(&self.full_path())));
             return Ok(());
         }
-        let mut warnings = Vec::new();
-        let listing = scan(&dir).unwrap_or_default();
-        let is_marked = rules.evaluate_contents(&dir, &listing, &mut warnings).is_some();
-        warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
-        if is_marked || !warnings.is_empty() {
-            return Ok(());
-        }
         let deletion_scan = DeletionScan { item, dir: &dir, stat: &stat, rules, components: Vec::new() };
         self.plan_extraneous(&deletion_scan, names.into_iter().map(|found| found.name));
         Ok(())
@@ -139,8 +132,7 @@ impl RestorePlanner<'_> {
             || self.patterns.excludes(&self.current_path, is_dir)
             // Keep the log of an excluded database.
             || database_of_log(&self.current_path).is_some_and(|main| self.patterns.excludes(main, false))
-            || deletion_scan.rules.evaluate(deletion_scan.dir, &path, &listed).is_some()
-            || self.is_excluded_later(&path, listed.stat.kind)
+            || self.is_excluded(deletion_scan.rules, deletion_scan.dir, &listed)
             || self.is_protected(&listed.stat)
         {
             return false;
@@ -162,6 +154,7 @@ impl RestorePlanner<'_> {
         if entered.contents_excluded.is_some()
             || !entered.warnings.is_empty()
             || deletion_scan.components.len() >= DEPTH_MAX
+            || self.is_marked(deletion_scan.rules, &dir)
         {
             return false;
         }
@@ -207,7 +200,7 @@ impl RestorePlanner<'_> {
     }
 
     /// Reports why something in the current directory is not deleted.
-    fn warn_not_deleted(&mut self, reason: &str) {
+    pub(super) fn warn_not_deleted(&mut self, reason: &str) {
         self.draft.warnings.push(format!("nothing is deleted here: {reason}"));
     }
 

@@ -2,17 +2,17 @@
 //! has a copy of it, whether it existed at the time or was created later.
 //!
 //! Ignore files are applied both as they are in the snapshot and as they are now, because either version may
-//! exclude files. So are the job's patterns.
+//! exclude files. So are the job's rules.
 
 use std::io::Read as _;
 
-use crate::filter::{DirFilter, ExcludeRules, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
+use crate::filter::{DirFilter, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::plan::listing::DirEntryQueue;
-use crate::restore::plan::walk::RestorePlanner;
+use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
 use crate::restore::source::SourceError;
-use crate::sys::dir::DirHandle;
+use crate::sys::dir::{DirHandle, StatEntry, scan};
 use crate::sys::error::show_path;
 use crate::sys::stat::Stat;
 
@@ -27,19 +27,59 @@ impl RestorePlanner<'_> {
             let invalid_rules =
                 |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
             self.rules = Some(rules.compile().map_err(invalid_rules)?);
-            let later = self.options.later_rules.as_ref().map(ExcludeRules::compile).transpose();
-            self.later_rules = later.map_err(invalid_rules)?.map(|filter| filter.for_snapshot());
+            if let Some(mut excludes) = self.job_excludes.filter(|_| has_files).cloned() {
+                // A replacement machine gets the job before its exclude files, and has made no backup with them.
+                excludes.files.retain(|file| self.originals.is_some() || file.exists());
+                match excludes.compile() {
+                    Ok(filter) => self.later_rules = Some(filter.for_snapshot()),
+                    Err(error) => self.draft.job_excludes_error = Some(error),
+                }
+            }
         }
         Ok(())
     }
 
-    /// Whether the job's patterns of today exclude `path` in the snapshot, or a directory between it and its source.
-    pub(in crate::restore) fn is_excluded_later(&self, path: &[u8], kind: EntryKind) -> bool {
-        let Some(rules) = &self.later_rules else { return false };
+    /// Whether `rules`, or the job's of today, exclude `listed`, the entry of `dir` at the current path.
+    pub(in crate::restore) fn is_excluded(
+        &self,
+        rules: &DirFilter,
+        dir: &DirHandle,
+        listed: &StatEntry,
+    ) -> bool {
+        let path = self.full_path();
+        // The walk may begin below an excluded directory.
         let above = (1..path.len()).rev().filter(|at| path[*at] == b'/').map(|at| &path[..at]);
         let mut above = above.take_while(|dir| !self.sources.contains(show_path(dir).as_str()));
-        rules.evaluate_path(path, Some(kind)).is_some()
-            || above.any(|dir| rules.evaluate_path(dir, None).is_some())
+        let excludes_later = |later: &DirFilter| {
+            later.evaluate(dir, &path, listed).is_some()
+                || above.any(|dir| later.evaluate_path(dir, None).is_some())
+        };
+        rules.evaluate(dir, &path, listed).is_some() || self.later_rules.as_ref().is_some_and(excludes_later)
+    }
+
+    /// Whether `dir` has a marker file of `rules` or of the job's of today, or one that cannot be read.
+    pub(in crate::restore) fn is_marked(&mut self, rules: &DirFilter, dir: &DirHandle) -> bool {
+        let all_rules = || self.later_rules.iter().chain([rules]);
+        if !all_rules().any(DirFilter::has_markers) {
+            return false;
+        }
+        let (listing, mut warnings) = (scan(dir).unwrap_or_default(), Vec::new());
+        let is_marked =
+            all_rules().any(|rules| rules.evaluate_contents(dir, &listing, &mut warnings).is_some());
+        warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
+        is_marked || !warnings.is_empty()
+    }
+
+    /// The rules of `parent` for its directory `listed`. They exclude all its contents, if they have come to exclude it.
+    pub(in crate::restore) fn inherited_rules(
+        &self,
+        parent: &PlanFrame,
+        listed: &StatEntry,
+    ) -> Option<DirFilter> {
+        let rules = parent.rules.clone()?;
+        let dir = self.open(parent.existing.as_ref()).ok().flatten();
+        let is_excluded = dir.is_some_and(|dir| self.is_excluded(&rules, &dir, listed));
+        Some(if is_excluded { excluding_all(rules, &self.full_path()) } else { rules })
     }
 
     /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
@@ -79,7 +119,12 @@ impl RestorePlanner<'_> {
         // Errors in the ignore file are left for the next backup to report.
         let added =
             read.is_some().then(|| rules.clone().with_ignore_file(&path, &live_contents, &mut Vec::new()));
-        Some(added.unwrap_or(rules))
+        let rules = added.unwrap_or(rules);
+        Some(if dir.is_some_and(|dir| self.is_marked(&rules, dir)) {
+            excluding_all(rules, &path)
+        } else {
+            rules
+        })
     }
 
     fn rules_of(
@@ -108,7 +153,7 @@ impl RestorePlanner<'_> {
                     "nothing is deleted below {display_path}: its {} in the snapshot cannot be read",
                     String::from_utf8_lossy(IGNORE_FILE)
                 ));
-                Some(rules.with_ignore_file(path, b"*", &mut ignored_warnings))
+                Some(excluding_all(rules, path))
             }
         }
     }
@@ -128,4 +173,9 @@ impl RestorePlanner<'_> {
     pub(in crate::restore) fn full_path(&self) -> Vec<u8> {
         [&self.prefix[..], &self.current_path].concat()
     }
+}
+
+/// `rules`, and one that excludes everything below the directory `path`.
+fn excluding_all(rules: DirFilter, path: &[u8]) -> DirFilter {
+    rules.with_ignore_file(path, b"*", &mut Vec::new())
 }

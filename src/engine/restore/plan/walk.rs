@@ -9,10 +9,11 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
-use crate::filter::{DirFilter, Filter};
+use crate::filter::{DirFilter, Filter, JobExcludes};
 use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::restore::guard::RestoreGuards;
 use crate::restore::guard::audience::Audiences;
 use crate::restore::guard::inodes::ProtectedInodes;
 use crate::restore::guard::originals::Originals;
@@ -67,6 +68,8 @@ pub(crate) struct RestoreDraft {
     pub unmatched_includes: Vec<String>,
     /// Exclude patterns that match nothing, in the snapshot or at the target.
     pub unmatched_excludes: Vec<String>,
+    /// Why it is unknown what the job excludes today.
+    pub job_excludes_error: Option<String>,
     /// True if a directory at the target passes its group on to new files.
     pub inherits_group: bool,
     /// True if something in the snapshot could grant privileges to its author.
@@ -177,6 +180,8 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) to_compare: Vec<PendingComparison>,
     /// The rules of the backup, if anything is to be deleted.
     pub(in crate::restore) rules: Option<Filter>,
+    pub(in crate::restore) job_excludes: Option<&'a JobExcludes>,
+    /// The job's rules of today, if anything is to be deleted.
     pub(in crate::restore) later_rules: Option<DirFilter>,
     /// Maximum directories open at once, scaled to the process's open-file limit.
     pub(in crate::restore) open_depth_max: usize,
@@ -200,7 +205,7 @@ impl<'a> RestorePlanner<'a> {
         source: &'a dyn RestoreSource,
         origin: &'a SnapshotToRestore,
         options: &'a RestoreOptions,
-        (marks, withheld): (&'a ProtectedInodes<'a>, WithheldFeatures),
+        (guards, marks, withheld): (RestoreGuards<'a>, &'a ProtectedInodes<'a>, WithheldFeatures),
         previous_journal: Option<&'a JournalState>,
         root: Option<DirHandle>,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
@@ -227,18 +232,18 @@ impl<'a> RestorePlanner<'a> {
             hard_linked: Vec::new(),
             to_compare: Vec::new(),
             rules: None,
+            job_excludes: origin.job.as_ref().and_then(|job| guards.protected.job_excludes.get(job)),
             later_rules: None,
             open_depth_max: (process::raise_open_files_limit() / 4).min(OPEN_DEPTH_MAX) as usize,
             boundaries: Vec::new(),
             paths: Vec::new(),
             prefix: Vec::new(),
             is_in_place: false,
-            originals: options
-                .has_originals
-                .then(MountTable::read)
-                .and_then(Result::ok)
-                .as_ref()
-                .map(Originals::among),
+            // Without /proc, no mount is known that must be avoided.
+            originals: guards
+                .trust
+                .is_this_machine()
+                .then(|| Originals::among(&MountTable::read().unwrap_or_default())),
             current_path: Vec::new(),
         })
     }
@@ -414,7 +419,7 @@ impl<'a> RestorePlanner<'a> {
             };
             let existing = (inner.stat.as_ref(), is_left_alone);
             inner.audiences = frame.audiences.inside((&entry, saved_mode), existing, &self.resolver);
-            self.plan_closures(&inner, first_deletion);
+            self.plan_closures(&inner, &entry, first_deletion);
             self.draft.reopened.extend(reopens.then_some(item));
             return Ok(Some(inner));
         }

@@ -104,6 +104,8 @@ pub(crate) struct JournalState {
     pub made_target: bool,
     /// When the journal was last written to.
     pub modified_at: Timestamp,
+    /// When the first run began, if the journal's file system records that.
+    pub created_at: Option<Timestamp>,
 }
 
 impl JournalState {
@@ -111,7 +113,8 @@ impl JournalState {
     pub(crate) fn read(path: &Path) -> Option<Self> {
         let metadata = fs::metadata(path).ok().filter(|found| found.is_file() && found.len() <= MAX_BYTES)?;
         let (text, modified_at) = (BufReader::new(File::open(path).ok()?), metadata.modified().ok()?.into());
-        Some(Self { modified_at, ..Self::parse(text, process::boot_id().as_deref())? })
+        let created_at = metadata.created().ok().map(Timestamp::from);
+        Some(Self { modified_at, created_at, ..Self::parse(text, process::boot_id().as_deref())? })
     }
 
     fn parse(mut text: impl BufRead, boot: Option<&str>) -> Option<Self> {

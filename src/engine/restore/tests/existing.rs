@@ -2,12 +2,14 @@
 //! is touched.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt, symlink};
+use std::path::Path;
 
 use super::world::{Place, World, entry, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
-use crate::repo::tree::EntryKind;
+use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::options::{OverwriteMode, RestoreOptions};
+use crate::sys::capabilities::times::KernelTime;
 
 #[test]
 fn the_overwrite_matrix() {
@@ -241,6 +243,37 @@ fn an_interrupted_restore_goes_on_where_it_stopped() {
             assert_eq!(place.read(&format!("d/f{n:02}")), noise(100_000, n), "{overwrite:?}");
         }
         assert_eq!(place.names().len(), 42);
+    }
+}
+
+#[test]
+fn a_resumed_restore_tells_what_a_person_has_closed_from_what_it_has_left_private() {
+    for overwrite in [OverwriteMode::IfChanged, OverwriteMode::Never] {
+        let mut world = World::default();
+        let mut open_dir = |name: &str, seed| {
+            let file = TreeEntry { mode: 0o644, ..world.file("file", &noise(200_000, seed)) };
+            TreeEntry { mode: 0o755, ..world.dir(name, vec![file]) }
+        };
+        let entries = vec![open_dir("new", 1), open_dir("old", 2)];
+        let origin = world.origin(entries);
+        let place = Place::new();
+        place.put("old/letter", b"in no snapshot");
+        let set_mode =
+            |path: &Path, mode| std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
+        [place.target.parent().unwrap(), &place.target].iter().for_each(|dir| set_mode(dir, 0o755));
+        set_mode(&place.target.join("old/letter"), 0o644);
+        KernelTime::now().wait_until_past();
+        let options = RestoreOptions { overwrite, workers: 1, gap_bytes: 0, ..place.options.clone() };
+        world.interrupt_after = Some((1, Interrupt::default()));
+        world.restore(&origin, &options).unwrap_err();
+        world.interrupt_after = None;
+        set_mode(&place.target.join("old"), 0o700);
+
+        assert!(world.restore(&origin, &options).unwrap().resumed);
+        let modes = ["new", "new/file", "old", "old/letter"]
+            .map(|path| place.target.join(path).metadata().unwrap().mode() & 0o777);
+        let (old, letter) = if overwrite.may_keep() { (0o700, 0o644) } else { (0o755, 0o600) };
+        assert_eq!(modes, [0o755, 0o644, old, letter], "{overwrite:?}");
     }
 }
 

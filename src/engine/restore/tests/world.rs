@@ -201,7 +201,13 @@ impl World {
         self.close_block();
         let root = self.tree_of(entries);
         let (sources, missing) = (vec!["/".into()], Vec::new());
-        SnapshotToRestore { snapshot: SnapshotId([1; 16]), root, sources, missing_sources: missing }
+        SnapshotToRestore {
+            snapshot: SnapshotId([1; 16]),
+            root,
+            sources,
+            missing_sources: missing,
+            job: None,
+        }
     }
 
     /// Flips a bit in the middle of the block that holds the chunk `id`.

@@ -416,7 +416,6 @@ impl StepContext<'_> {
         }
         if context.plan.content.target.kind == TargetKind::RunningSystem {
             files::configure_owners(root, &source, &origin, &mut options)?;
-            options.has_originals = context.indexed.repository().has_made(&snapshot);
         }
         let guards = RestoreGuards {
             protected: &context.safeguards.protected,

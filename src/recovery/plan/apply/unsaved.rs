@@ -32,7 +32,7 @@ pub(super) fn clear_if_saved(
 pub(super) fn find(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option<UnsavedFiles>, PlanError> {
     let StepWork::Files(files) = &step.work else { return Ok(None) };
     let journal_dir = housekeeping::restore_journal_dir(context.state_dir, &context.plan.id);
-    let mut options =
+    let options =
         files::restore_options(&context.plan.content.target.root, files, &journal_dir, context.indexed);
     let repository = context.indexed.repository();
     if files.may_overwrite {
@@ -43,8 +43,8 @@ pub(super) fn find(context: &ApplyContext<'_>, step: &PlanStep) -> Result<Option
     else {
         return Ok(None);
     };
-    options.has_originals = repository.has_made(&snapshot);
-    if !options.has_originals && !options.target.read_dir().is_ok_and(|mut entries| entries.next().is_some())
+    if !repository.has_made(&snapshot)
+        && !options.target.read_dir().is_ok_and(|mut entries| entries.next().is_some())
     {
         return Ok(None);
     }
