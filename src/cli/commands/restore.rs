@@ -445,7 +445,12 @@ fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
     } else {
         OwnerMode::ByName
     };
-    OwnerPolicy { mode, users: owners.map_user.to_vec(), groups: owners.map_group.to_vec() }
+    OwnerPolicy {
+        mode,
+        users: owners.map_user.to_vec(),
+        groups: owners.map_group.to_vec(),
+        is_other_system: false,
+    }
 }
 
 fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptions {

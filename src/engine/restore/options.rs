@@ -76,6 +76,9 @@ pub struct OwnerPolicy {
     pub users: Vec<(String, String)>,
     /// Groups: from a name or number in the snapshot to a name or number here.
     pub groups: Vec<(String, String)>,
+    /// True if `users` and `groups` are the accounts of another system, which keeps them. An owner that they lack does
+    /// not get a number that they have.
+    pub is_other_system: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -160,11 +160,12 @@ fn map_owners(
         }
     };
     let (users, groups) = (rows("/etc/passwd")?, rows("/etc/group")?);
-    if users.is_empty() && !restores_accounts() {
+    let is_other_system = !restores_accounts();
+    if users.is_empty() && is_other_system {
         return Ok(());
     }
     // Names unknown to the target system must not be looked up in the running system.
-    *policy = OwnerPolicy { mode: OwnerMode::Numeric, users, groups };
+    *policy = OwnerPolicy { mode: OwnerMode::Numeric, users, groups, is_other_system };
     Ok(())
 }
 
@@ -223,6 +224,7 @@ mod tests {
         let row = |name: &str, number: &str| (name.to_owned(), number.to_owned());
         assert_eq!(policy.users, [row("root", "0"), row("app", "77")]);
         assert_eq!((policy.groups.len(), policy.mode), (0, OwnerMode::Numeric));
+        assert!(policy.is_other_system);
         let mut own = OwnerPolicy::default();
         map_owners("/", &mut own, || true).unwrap();
         assert_eq!(own, OwnerPolicy::default());

@@ -144,11 +144,19 @@ impl OwnerResolver {
 
     /// Who has the number of `account` here, if this machine lacks its `name`.
     fn other_holder(&self, account: AclAccount, name: Option<&str>) -> Option<Arc<str>> {
-        if name.is_none() || self.policy.mode == OwnerMode::Numeric || self.local_id(account, name).is_some()
+        let OwnerPolicy { mode, users, groups, is_other_system } = &self.policy;
+        if name.is_none()
+            || *mode == OwnerMode::Numeric && !is_other_system
+            || self.local_id(account, name).is_some()
         {
             return None;
         }
+        let listed = |table: &[(String, String)], number| {
+            table.iter().find(|(_, id)| id.parse() == Ok(number)).map(|(name, _)| name.as_str().into())
+        };
         match account {
+            AclAccount::User(uid) if *is_other_system => listed(users, uid),
+            AclAccount::Group(gid) if *is_other_system => listed(groups, gid),
             AclAccount::User(uid) => self.names.user_name(uid),
             AclAccount::Group(gid) => self.names.group_name(gid),
         }
@@ -249,7 +257,7 @@ mod tests {
 
     fn resolver(mode: OwnerMode, users: &[(&str, &str)]) -> OwnerResolver {
         let users = users.iter().map(|(from, to)| ((*from).to_owned(), (*to).to_owned())).collect();
-        let policy = OwnerPolicy { mode, users, groups: Vec::new() };
+        let policy = OwnerPolicy { mode, users, ..OwnerPolicy::default() };
         OwnerResolver { policy, names: OwnerCache::new(), can_chown: true }
     }
 
@@ -307,6 +315,15 @@ mod tests {
         assert!(!by_name.keeps_setid(&missing, 0o4755));
         assert_eq!(resolver(OwnerMode::Numeric, &[]).resolve(&missing).0, Some(1));
         assert_eq!(resolver(OwnerMode::ByName, &[("nobody here", "1")]).resolve(&missing).0, Some(1));
+    }
+
+    #[test]
+    fn below_another_root_its_own_accounts_hold_the_numbers() {
+        let mut resolver = resolver(OwnerMode::Numeric, &[("bob", "41001")]);
+        resolver.policy.is_other_system = true;
+        let owners = [(41001, "anna"), (41002, "bob"), (1, "carl")].map(|(uid, name)| owner(uid, Some(name)));
+        assert_eq!(owners.each_ref().map(|one| resolver.resolve(one).0), [0, 41001, 1].map(Some));
+        assert!(resolver.displacement(&owners[0]).unwrap().contains("bob"));
     }
 
     #[test]
