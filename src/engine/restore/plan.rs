@@ -300,6 +300,11 @@ impl RestorePlan {
         self.deletions.iter().map(|one| path_of(at_target(&self.target, &one.path(&self.items))))
     }
 
+    /// The full paths of the entries that other accounts cannot read now, and can afterwards.
+    pub fn reopened(&self) -> impl Iterator<Item = PathBuf> + '_ {
+        self.reopened.iter().map(|item| path_of(at_target(&self.target, &self.items.path(*item))))
+    }
+
     pub(in crate::restore) fn replaced(&self) -> impl Iterator<Item = u32> + '_ {
         let is_replaced = |number: &u32| {
             let item = self.items.get(*number);

@@ -202,6 +202,9 @@ pub struct FilesStep {
     /// The first 1,000 files and directories that `delete` would have removed at build time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted: Vec<ExactPath>,
+    /// What other accounts could not read at the build, and can afterwards. Not stored: `apply` looks again.
+    #[serde(skip)]
+    pub reopened: Vec<ExactPath>,
     /// File systems of a rebuilt machine that stay empty, because no snapshot in the plan contains their files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfilled: Vec<String>,

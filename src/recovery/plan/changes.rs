@@ -78,6 +78,15 @@ pub fn overwritten(plan: &BuiltPlan) -> (u64, Vec<String>) {
     (steps.iter().map(|step| step.amount().replaced).sum(), paths.collect())
 }
 
+/// What a plan that has just been built would open to other accounts.
+pub fn reopened(plan: &BuiltPlan) -> impl Iterator<Item = String> {
+    let paths = plan.content.steps.iter().flat_map(|step| match &step.work {
+        StepWork::Files(files) => &files.reopened[..],
+        _ => &[],
+    });
+    paths.map(ToString::to_string)
+}
+
 /// Names the files that differ and are overwritten, or the first few of them; `None` if there are none.
 pub fn describe_overwritten(plan: &BuiltPlan) -> Option<String> {
     let (replaced_count, paths) = overwritten(plan);

@@ -82,7 +82,7 @@ impl Clearance {
         if pending.is_empty() && plan.reopened.is_empty() {
             return Ok(Self { identical });
         }
-        let reopened = plan.reopened.iter().map(|item| full_path(plan, *item)).collect();
+        let reopened = plan.reopened().collect();
         let overwritten = pending.into_keys().map(|item| full_path(plan, item)).collect();
         Err(UnsavedFiles { overwritten, reopened }.into())
     }

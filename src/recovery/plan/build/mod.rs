@@ -395,6 +395,7 @@ fn measure_step(
         (files.amount, files.packs) = (amount, packs);
         files.overwritten = files::overwritten(&planned, &options.target);
         files.deleted = files::deleted(&planned);
+        files.reopened = planned.reopened().map(ExactPath).collect();
     } else {
         let is_lost = |path: &String| {
             let is_counted =
