@@ -193,13 +193,17 @@ fn a_file_that_only_a_forgotten_snapshot_has_is_purged_unless_that_is_undeleted(
 fn a_forgotten_snapshot_that_cannot_be_searched_is_purged_too() {
     let site = Site::new("");
     let pack = site.largest_pack();
-    let trees = files_below(&site.0.path("repo/packs")).into_iter().filter(|other| *other != pack);
+    let trees = files_below(&site.0.path("repo"))
+        .into_iter()
+        .filter(|file| file.iter().any(|name| name == "packs") && file.file_name() != pack.file_name());
     let trees = Vec::from_iter(trees);
     fs::remove_file(site.0.path("data/secret")).unwrap();
     site.ends(0, "backup --all");
     site.ends(0, "forget latest~1");
     trees.iter().for_each(|file| fs::remove_file(file).unwrap());
-    fs::remove_dir_all(site.0.path("cache")).unwrap();
+    fs::remove_dir_all(site.0.path(".cache")).unwrap();
     let said = site.ends(3, "rewrite --all --exclude secret").stdout;
     assert!(said.contains("1 forgotten snapshot") && site.problems().contains("prune"), "{said}");
+    site.ends(0, "prune");
+    assert!(!pack.exists());
 }
