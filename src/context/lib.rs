@@ -33,6 +33,7 @@ pub mod passwords;
 pub mod plan_file;
 pub mod published;
 pub mod rclone;
+pub mod recovered;
 pub mod repair_log;
 pub mod replicas;
 mod repositories;

@@ -12,7 +12,7 @@ use engine::base::time::Clock as _;
 use engine::repo::keys::certificate::ANY_HOST;
 use engine::repo::open::Repository;
 use engine::sys::clock::SystemClock;
-use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
+use engine::sys::file::{atomic_write, read_bounded};
 use recovery::runbook::{library, lint};
 use serde::Serialize;
 
@@ -23,8 +23,6 @@ use crate::selection::own_host;
 /// The published name of a host's configuration, whatever the file is called.
 pub const CONFIG_NAME: &str = "lifeboat.toml";
 pub const RUNBOOKS_DIR: &str = "runbooks";
-/// Marker file in the state directory; see [`mark_recovered`].
-pub const RECOVERED_MARKER: &str = "recovered";
 /// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
 const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
 /// Maximum size of the local record of the last publication.
@@ -122,22 +120,6 @@ pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
     let fetched = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
     let settings = check(&fetched.published.text).ok()?;
     settings.job.get(job)?.objectives.or(&settings.objectives).rpo
-}
-
-/// Records that this machine's configuration may come from a lost one, whose repositories exist somewhere. A `lost_host` that
-/// is recorded already stays, unless another is given.
-pub fn mark_recovered(context: &Context, lost_host: Option<&str>) -> Result<(), Failure> {
-    let state = context.state_dir()?;
-    create_private_dir(&state)?;
-    let host = lost_host.map(str::to_owned).or_else(|| recovered_host(context)).unwrap_or_default();
-    Ok(atomic_write(&state.join(RECOVERED_MARKER), host.as_bytes())?)
-}
-
-/// The host whose configuration this machine has taken.
-pub fn recovered_host(context: &Context) -> Option<String> {
-    std::fs::read_to_string(context.state_dir().ok()?.join(RECOVERED_MARKER))
-        .ok()
-        .filter(|host| !host.is_empty())
 }
 
 fn record_path(context: &Context) -> Result<PathBuf, Failure> {

@@ -32,7 +32,7 @@ use recovery::rescue::components::is_selected;
 
 use crate::Context;
 use crate::exit::Failure;
-use crate::published::recovered_host;
+use crate::recovered::recovered_host;
 
 const SERIES_LISTED_MAX: usize = 10;
 

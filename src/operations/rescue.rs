@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::operator::{ConsoleOperator, operator_name};
-use context::published::mark_recovered;
+use context::recovered::mark_recovered;
 use context::safeguards::safeguards;
 use context::{Context, opening, selection};
 use engine::base::error_kind::ErrorKind;

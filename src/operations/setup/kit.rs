@@ -7,7 +7,7 @@ use config::model::JobSettings;
 use context::Context;
 use context::exit::Failure;
 use context::opening;
-use context::published::RECOVERED_MARKER;
+use context::recovered::RECOVERED_MARKER;
 use context::secrets::{OtherKeys, PassphraseSource};
 use context::selection::own_host;
 use engine::base::error_kind::ErrorKind;

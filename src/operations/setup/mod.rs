@@ -280,7 +280,7 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
 fn is_finished(context: &Context) -> Result<bool, Failure> {
     Ok(ReportedUncovered::read(context).is_some()
         && PendingSteps::read(context) == PendingSteps::default()
-        && !context.state_dir()?.join(context::published::RECOVERED_MARKER).exists())
+        && !context.state_dir()?.join(context::recovered::RECOVERED_MARKER).exists())
 }
 
 fn ensure_nothing_is_removed(request: &SetupOptions, path: &Path) -> Result<(), Failure> {

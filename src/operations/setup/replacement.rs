@@ -9,7 +9,7 @@ use config::global::GlobalArgs;
 use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::Failure;
-use context::published::recovered_host;
+use context::recovered::recovered_host;
 use context::selection::{own_host, path_of};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;

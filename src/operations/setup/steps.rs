@@ -7,7 +7,7 @@ use config::repository::RepositorySettings;
 use context::disks;
 use context::exit::Failure;
 use context::opening;
-use context::published::RECOVERED_MARKER;
+use context::recovered::RECOVERED_MARKER;
 use context::secrets::OtherKeys;
 use context::{Context, container};
 use engine::base::error_kind::ErrorKind;
