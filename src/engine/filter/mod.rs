@@ -261,7 +261,7 @@ impl DirFilter {
     }
 
     /// The reason, if all the contents of `dir` are excluded.
-    pub(crate) fn evaluate_contents(
+    fn evaluate_contents(
         &self,
         dir: &DirHandle,
         listing: &DirListing,
@@ -271,6 +271,16 @@ impl DirFilter {
         if self.source.is_some() && dir.stat().is_ok_and(|stat| self.is_other_file_system(&stat)) {
             return Some(ExcludeReason::OtherFileSystem);
         }
+        self.evaluate_markers(dir, listing, warnings)
+    }
+
+    /// The reason, if a file in `dir` excludes all its contents.
+    pub(crate) fn evaluate_markers(
+        &self,
+        dir: &DirHandle,
+        listing: &DirListing,
+        warnings: &mut Vec<String>,
+    ) -> Option<ExcludeReason> {
         if self.criteria.caches && markers::is_cache(dir, listing, warnings) {
             return Some(ExcludeReason::CacheDir);
         }

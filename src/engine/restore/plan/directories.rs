@@ -144,7 +144,13 @@ impl RestorePlanner<'_> {
         let dir = self.open(existing).ok().flatten();
         let rules = existing_stat.filter(|_| self.options.delete).and_then(|there| {
             let listed = StatEntry { name: entry.name.clone(), stat: there.clone() };
-            self.rules_inside(self.inherited_rules(parent, &listed).as_ref(), entries, there, dir.as_ref())
+            let inherited = self.inherited_rules(parent, &listed);
+            self.rules_inside(
+                inherited.as_ref(),
+                (&self.full_path(), entries.ignore_file()),
+                there,
+                dir.as_ref(),
+            )
         });
         (rules, dir.map(|dir| case_folding::collisions(&dir, entries)).unwrap_or_default())
     }

@@ -41,11 +41,9 @@ impl RestorePlanner<'_> {
         omitted: &OmittedEntries,
     ) -> Result<(), RestoreError> {
         let PlanFrame { item, scope, .. } = *frame;
-        let Some(rules) =
-            frame.rules.as_ref().filter(|_| frame.selected && scope.is_requested && scope.is_in_source)
-        else {
+        if !(self.options.delete && frame.selected && scope.is_requested && scope.is_in_source) {
             return Ok(());
-        };
+        }
         let listed = self.open(frame.existing.as_ref()).and_then(|dir| match dir {
             Some(dir) => Ok(Some((dir.read_names()?, dir.stat()?, dir))),
             None => Ok(None),
@@ -76,9 +74,7 @@ impl RestorePlanner<'_> {
             return Ok(());
         };
         names.retain(|found| is_extraneous(found) && !case_renamed.contains(&found.name));
-        if names.is_empty() {
-            return Ok(());
-        }
+        let Some(rules) = frame.rules.as_ref().filter(|_| !names.is_empty()) else { return Ok(()) };
         if let Some(boundary) = frame.boundary {
             self.warn_of_boundary(boundary);
             return Ok(());
@@ -132,7 +128,7 @@ impl RestorePlanner<'_> {
             || self.patterns.excludes(&self.current_path, is_dir)
             // Keep the log of an excluded database.
             || database_of_log(&self.current_path).is_some_and(|main| self.patterns.excludes(main, false))
-            || self.is_excluded(deletion_scan.rules, deletion_scan.dir, &listed)
+            || self.is_excluded(deletion_scan.rules, Some(deletion_scan.dir), (&path, &listed))
             || self.is_protected(&listed.stat)
         {
             return false;

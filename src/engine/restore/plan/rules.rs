@@ -2,7 +2,8 @@
 //! has a copy of it, whether it existed at the time or was created later.
 //!
 //! Ignore files are applied both as they are in the snapshot and as they are now, because either version may
-//! exclude files. So are the job's rules.
+//! exclude files. So are the job's rules. A directory whose contents are excluded has no rules, and so nothing is deleted
+//! below it, whatever its ignore files say, until another source begins.
 
 use std::io::Read as _;
 
@@ -14,6 +15,7 @@ use crate::restore::plan::walk::{PlanFrame, RestorePlanner};
 use crate::restore::source::SourceError;
 use crate::sys::dir::{DirHandle, StatEntry, scan};
 use crate::sys::error::show_path;
+use crate::sys::exact_path::path_of;
 use crate::sys::stat::Stat;
 
 impl RestorePlanner<'_> {
@@ -39,22 +41,17 @@ impl RestorePlanner<'_> {
         Ok(())
     }
 
-    /// Whether `rules`, or the job's of today, exclude `listed`, the entry of `dir` at the current path.
+    /// Whether `rules`, or the job's of today, exclude `listed`, which is at `path`. Without its directory, only patterns apply.
     pub(in crate::restore) fn is_excluded(
         &self,
         rules: &DirFilter,
-        dir: &DirHandle,
-        listed: &StatEntry,
+        dir: Option<&DirHandle>,
+        (path, listed): (&[u8], &StatEntry),
     ) -> bool {
-        let path = self.full_path();
-        // The walk may begin below an excluded directory.
-        let above = (1..path.len()).rev().filter(|at| path[*at] == b'/').map(|at| &path[..at]);
-        let mut above = above.take_while(|dir| !self.sources.contains(show_path(dir).as_str()));
-        let excludes_later = |later: &DirFilter| {
-            later.evaluate(dir, &path, listed).is_some()
-                || above.any(|dir| later.evaluate_path(dir, None).is_some())
-        };
-        rules.evaluate(dir, &path, listed).is_some() || self.later_rules.as_ref().is_some_and(excludes_later)
+        self.later_rules.iter().chain([rules]).any(|rules| match dir {
+            Some(dir) => rules.evaluate(dir, path, listed).is_some(),
+            None => rules.evaluate_path(path, Some(listed.stat.kind)).is_some(),
+        })
     }
 
     /// Whether `dir` has a marker file of `rules` or of the job's of today, or one that cannot be read.
@@ -65,12 +62,12 @@ impl RestorePlanner<'_> {
         }
         let (listing, mut warnings) = (scan(dir).unwrap_or_default(), Vec::new());
         let is_marked =
-            all_rules().any(|rules| rules.evaluate_contents(dir, &listing, &mut warnings).is_some());
+            all_rules().any(|rules| rules.evaluate_markers(dir, &listing, &mut warnings).is_some());
         warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
         is_marked || !warnings.is_empty()
     }
 
-    /// The rules of `parent` for its directory `listed`. They exclude all its contents, if they have come to exclude it.
+    /// The rules of `parent` for its directory `listed`, unless they have come to exclude it.
     pub(in crate::restore) fn inherited_rules(
         &self,
         parent: &PlanFrame,
@@ -78,11 +75,11 @@ impl RestorePlanner<'_> {
     ) -> Option<DirFilter> {
         let rules = parent.rules.clone()?;
         let dir = self.open(parent.existing.as_ref()).ok().flatten();
-        let is_excluded = dir.is_some_and(|dir| self.is_excluded(&rules, &dir, listed));
-        Some(if is_excluded { excluding_all(rules, &self.full_path()) } else { rules })
+        (!self.is_excluded(&rules, dir.as_ref(), (&self.full_path(), listed))).then_some(rules)
     }
 
-    /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
+    /// The rules inside the snapshot directory that becomes the target, as a walk from the source would find them.
+    /// `entries` are its contents.
     pub(in crate::restore) fn rules_at_start(
         &mut self,
         entries: &DirEntryQueue,
@@ -90,41 +87,63 @@ impl RestorePlanner<'_> {
     ) -> Option<DirFilter> {
         let (prefix, existing) = (self.prefix.clone(), existing?);
         self.rules.as_ref()?;
-        let mut rules = None;
-        for (end, _) in prefix.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
-            let ignore_file = [&prefix[..end], b"/", IGNORE_FILE].concat();
-            let ignore_file = self.find(&ignore_file).ok().and_then(|resolved| resolved.entry);
-            rules = self.rules_of(rules.as_ref(), &prefix[..end], ignore_file.as_ref(), existing);
+        let mut live_dirs: Vec<_> =
+            self.root.iter().cloned().map(Some).chain(self.dirs_above_target()).collect();
+        let ends: Vec<_> =
+            (0..=prefix.len()).filter(|at| prefix.get(*at).is_none_or(|byte| *byte == b'/')).collect();
+        live_dirs.resize(ends.len(), None);
+        let (mut rules, mut parent) = (None, None);
+        for (end, dir) in ends.into_iter().zip(live_dirs.into_iter().rev()) {
+            let path = &prefix[..end];
+            let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default().to_vec();
+            let stat = dir.as_ref().and_then(|dir| dir.stat().ok()).unwrap_or_else(|| existing.clone());
+            let listed = StatEntry { name, stat };
+            let inherited = rules.filter(|rules| !self.is_excluded(rules, parent.as_ref(), (path, &listed)));
+            let ignore_file = if end == prefix.len() {
+                entries.ignore_file().cloned()
+            } else {
+                self.find(&[path, b"/", IGNORE_FILE].concat()).ok().and_then(|resolved| resolved.entry)
+            };
+            // The target's file system counts as the source's, because the user has named it.
+            rules =
+                self.rules_inside(inherited.as_ref(), (path, ignore_file.as_ref()), existing, dir.as_ref());
+            parent = dir;
         }
-        let root = self.root.clone();
-        self.rules_inside(rules.as_ref(), entries, existing, root.as_ref())
+        rules
     }
 
-    /// The rules inside the current directory, given its parent's rules `parent_rules`; `None` outside the backup's
-    /// sources.
+    /// The directories above the target, innermost first, as far as they lead to it by the same names as in the snapshot.
+    fn dirs_above_target(&self) -> Vec<Option<DirHandle>> {
+        let (target, original) =
+            (self.options.target.canonicalize().unwrap_or_default(), path_of(self.prefix.clone()));
+        let namesakes = target.ancestors().zip(original.ancestors());
+        namesakes
+            .take_while(|(live, saved)| live.file_name() == saved.file_name())
+            .filter_map(|(live, _)| live.parent())
+            .map(|above| DirHandle::open_root(above).ok())
+            .collect()
+    }
+
+    /// The rules inside the directory `path`, given its parent's and its `ignore_file` in the snapshot; `None` outside the
+    /// backup's sources, or if all contents are excluded.
     pub(in crate::restore) fn rules_inside(
         &mut self,
         parent_rules: Option<&DirFilter>,
-        entries: &DirEntryQueue,
+        (path, ignore_file): (&[u8], Option<&TreeEntry>),
         existing: &Stat,
         dir: Option<&DirHandle>,
     ) -> Option<DirFilter> {
-        self.rules.as_ref()?;
-        let path = Some(self.full_path()).filter(|path| !path.is_empty()).unwrap_or_else(|| b"/".to_vec());
-        let rules = self.rules_of(parent_rules, &path, entries.ignore_file(), existing)?;
+        let path = if path.is_empty() { b"/" } else { path };
+        let rules = self.rules_of(parent_rules, path, ignore_file, existing)?;
         let mut live_contents = Vec::new();
         let opened = dir.and_then(|dir| dir.open_regular_child(IGNORE_FILE).ok());
         let read =
             opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut live_contents));
         // Errors in the ignore file are left for the next backup to report.
         let added =
-            read.is_some().then(|| rules.clone().with_ignore_file(&path, &live_contents, &mut Vec::new()));
+            read.is_some().then(|| rules.clone().with_ignore_file(path, &live_contents, &mut Vec::new()));
         let rules = added.unwrap_or(rules);
-        Some(if dir.is_some_and(|dir| self.is_marked(&rules, dir)) {
-            excluding_all(rules, &path)
-        } else {
-            rules
-        })
+        (!dir.is_some_and(|dir| self.is_marked(&rules, dir))).then_some(rules)
     }
 
     fn rules_of(
@@ -134,7 +153,6 @@ impl RestorePlanner<'_> {
         ignore_file: Option<&TreeEntry>,
         existing: &Stat,
     ) -> Option<DirFilter> {
-        let path = if path.is_empty() { b"/" } else { path };
         let display_path = show_path(path);
         let rules = if self.sources.contains(display_path.trim_end_matches('/')) {
             self.rules.as_ref()?.for_source(path, existing)
@@ -153,7 +171,7 @@ impl RestorePlanner<'_> {
                     "nothing is deleted below {display_path}: its {} in the snapshot cannot be read",
                     String::from_utf8_lossy(IGNORE_FILE)
                 ));
-                Some(excluding_all(rules, path))
+                None
             }
         }
     }
@@ -173,9 +191,4 @@ impl RestorePlanner<'_> {
     pub(in crate::restore) fn full_path(&self) -> Vec<u8> {
         [&self.prefix[..], &self.current_path].concat()
     }
-}
-
-/// `rules`, and one that excludes everything below the directory `path`.
-fn excluding_all(rules: DirFilter, path: &[u8]) -> DirFilter {
-    rules.with_ignore_file(path, b"*", &mut Vec::new())
 }

@@ -146,7 +146,7 @@ pub(in crate::restore) struct PlanFrame {
     pub scope: DirScope,
     /// Index into `boundaries`, if this directory is on another file system, where nothing is deleted.
     pub boundary: Option<usize>,
-    /// The backup's rules for this directory; `None` outside the sources or without `--delete`.
+    /// The backup's rules for this directory; `None` where nothing may be deleted.
     pub rules: Option<DirFilter>,
     /// Names that the target cannot distinguish from those of earlier entries.
     pub collisions: HashSet<Vec<u8>>,
