@@ -168,6 +168,7 @@ fn the_model_of_the_protocol_holds_and_fails_without_any_of_its_rules() {
             "exclude floor remark settled ledger patience closing",
         ),
         ("--writers 1 --collectors 2 --cycles 1", "numbers"),
+        ("--disks 2 --steps 6", "standing endangered data deleted"),
     ] {
         assert!(verdict(options).starts_with("holds in all"), "{options}");
         for rule in rules.split(' ') {
