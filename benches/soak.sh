@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 . .ci/tools.sh
 cargo build
 program=$(realpath "${CARGO_TARGET_DIR:-target}/debug/lifeboat")
-long=(LIFEBOAT_TEST_{SOAK=1,COLLECT_RUNS=300,CHAOS_RUNS=100,SECTORS=400,ATTACKS=50,HISTORIES=20,SEEDS=10,LIFE_ROUNDS=10})
+long=(LIFEBOAT_TEST_{SOAK=1,COLLECT_RUNS=300,CHAOS_RUNS=100,SECTORS=400,ATTACKS=50,HISTORIES=20,STORE_HISTORIES=10000,SEEDS=10,LIFE_ROUNDS=10})
 
 # `loads` runs only if it is named. Install Debian's PostGIS for it, and remove that afterwards: it overfills the system tests' images.
 # This gives PostgreSQL 18 both extensions. conda-forge has no pg_cron, so PG_CRON_SOURCE names its source, 1.6.7 or later.

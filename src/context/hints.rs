@@ -126,6 +126,7 @@ impl From<&CollectError> for Failure {
             CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
                 failure.add_hint("if the data is permanently lost, use `lifeboat repair --snapshots`")
             }
+            CollectError::Awaits { hint, .. } => failure.add_hint(hint),
             CollectError::Unacknowledged { ids, are_expendable } => {
                 let failure =
                     failure.add_hint("if there is no room, `lifeboat setup --move-to ADDRESS` takes all snapshots to a larger store");

@@ -39,7 +39,6 @@ use zeroize::Zeroizing;
 
 use crate::exit::Failure;
 use crate::secrets::{ATTEMPTS_MAX, PassphraseSource};
-use crate::sole_copies;
 use crate::{Context, RepositoryChoice};
 use crate::{disks, repair_log, rotation};
 
@@ -93,9 +92,7 @@ pub fn store(
     let is_known_location = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
     let (parity, observer) = (context.parity(choice)?, Some(repair_log::observer(context, choice)));
     let store_options = &StoreOptions { parity, repair_observer: observer, ..choice.store_options.clone() };
-    let (mut replicas, outdated) =
-        (rotation::expected_replicas(context, choice), sole_copies::outdated_mirrors(context, choice));
-    replicas.retain(|spec| outdated.iter().all(|mirror| mirror.name != spec.name));
+    let replicas = rotation::expected_replicas(context, choice);
     let client = connect(
         &StoreSelection { store_options, replicas: &replicas, ..choice.stores() },
         expect,
@@ -393,7 +390,6 @@ fn open_choice_for(
     } else {
         open_with(client, config, &Credentials::load(choice)?, role, pinned, paths)?
     };
-    sole_copies::discover(context, choice, &repository);
     warn_of_rollback(context, &repository);
     Ok(repository)
 }
@@ -504,7 +500,9 @@ pub(crate) fn open_without_config(
 /// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
 /// acknowledged.
 fn warn_of_rollback(context: &Context, repository: &Repository) {
-    if context.global.as_of.is_some() {
+    // A replica that is left out may have them, and has a warning of its own.
+    let set = crate::replicas::replica_set(repository.client());
+    if context.global.as_of.is_some() || set.is_ok_and(|set| set.diverged_members().next().is_some()) {
         return;
     }
     let lost_heads = compute::lost_heads(repository);

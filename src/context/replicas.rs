@@ -80,7 +80,10 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
     for replica in &unreachable_replicas {
         let error = replica.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
         let queued = queued_suffix(replica);
-        context.output.warning(&format!("replica {} is unreachable{error}{queued}{gap_note}", replica.name));
+        let is_diverged =
+            replicas.replica_set().diverged_members().any(|(one, _)| one.spec.name == replica.name);
+        let state = if is_diverged { "left out" } else { "unreachable" };
+        context.output.warning(&format!("replica {} is {state}{error}{queued}{gap_note}", replica.name));
     }
     if unreachable_replicas.is_empty() && !gap_note.is_empty() {
         context.output.warn("warning: too few replicas responded in time; newer snapshots may be missing");
@@ -128,7 +131,13 @@ pub struct WithReplicas<'a, T> {
 
 /// Ends a command that changed the repository, warning about replicas that may have missed writes.
 pub fn finish(context: &Context, client: &Client) -> CommandOutcome {
-    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
+    let state = || client.store().replicas().map(|replicas| replicas.replica_set().state());
+    // A distant replica gets its writes in the background, or from its queue.
+    if state().iter().flat_map(|state| &state.replicas).any(|one| one.is_reachable && one.missed_objects > 0)
+    {
+        catch_up::flush_queues(client, context.interrupt_flag());
+    }
+    let state = state();
     warn(context, client, state.as_ref());
     // Unlike a backup, such a command does not catch up replicas that were already behind.
     let has_missed_writes =

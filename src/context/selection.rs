@@ -223,9 +223,13 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
     let is_judged = name.base == SnapshotSelector::Latest
         && context.global.as_of.is_none()
         && !context.has_lost_snapshots.get();
-    if let Some(reason) = is_judged.then(|| why_behind(context, repository, chosen)).flatten() {
+    let doubt = || {
+        let behind = why_behind(repository, chosen).map(|reason| ("is behind", reason));
+        behind.or_else(|| Some(("may be behind", what_may_be_newer(repository, chosen)?)))
+    };
+    if let Some((state, reason)) = is_judged.then(doubt).flatten() {
         let text = format!(
-            "warning: {} is behind: {}; `latest` is {} of {}",
+            "warning: {} {state}: {}; `latest` is {} of {}",
             crate::replicas::reachable_names(repository.client()),
             escape::text(&reason),
             chosen.id.short(),
@@ -241,17 +245,16 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
     }
 }
 
-fn why_behind(context: &Context, repository: &Repository, chosen: &Snapshot) -> Option<String> {
+fn why_behind(repository: &Repository, chosen: &Snapshot) -> Option<String> {
     if let Some(absent) = freshness::absent_after(repository, chosen) {
         let (id, time) = (absent.id.short(), format::timestamp(absent.finished));
         return Some(format!("it lacks snapshot {id} of {time}, which this machine has made"));
     }
-    let mirrors =
-        context.repository(None).map(|choice| crate::sole_copies::outdated_mirrors(context, &choice));
-    for mirror in mirrors.unwrap_or_default() {
-        let mut ids = mirror.snapshots.iter().filter_map(|key| Some(parse_key(key)?.1));
+    let set = crate::replicas::replica_set(repository.client()).ok();
+    for (member, diverged) in set.iter().flat_map(|set| set.diverged_members()) {
+        let mut ids = diverged.snapshots.iter().filter_map(|key| Some(parse_key(key.as_str())?.1));
         if let Some(id) = ids.find(|id| id_belongs_to(&chosen.host, id)) {
-            let (id, name) = (id.short(), &mirror.name);
+            let (id, name) = (id.short(), &member.spec.name);
             return Some(format!(
                 "snapshot {id} lies only on {name}, and `lifeboat replica sync` copies it from there"
             ));
@@ -272,6 +275,24 @@ fn why_behind(context: &Context, repository: &Repository, chosen: &Snapshot) -> 
         format::timestamp(time),
         chosen.host
     ))
+}
+
+/// Where a machine that remembers no backup may find newer ones. A mirror has none that the required replicas lack.
+fn what_may_be_newer(repository: &Repository, chosen: &Snapshot) -> Option<String> {
+    if freshness::has_head(repository, &chosen.host) {
+        return None;
+    }
+    let client = repository.client();
+    let Ok(set) = crate::replicas::replica_set(client) else {
+        let names = chosen.other_disks.join(" and ");
+        let is_rotating = !names.is_empty() && chosen.origin.is_none();
+        return is_rotating
+            .then(|| format!("its disk takes turns with {names}, which may have newer snapshots"));
+    };
+    let unread = crate::replicas::unreachable(client).into_iter().filter(|one| one.role == "required");
+    let names = Vec::from_iter(unread.map(|one| one.name)).join(" and ");
+    (set.is_incomplete() && !names.is_empty())
+        .then(|| format!("{names} cannot be read, and may have newer snapshots"))
 }
 
 /// Prints any notes and warnings about the selection, and returns the snapshot.

@@ -6,7 +6,6 @@ use config::model::JobSettings;
 use config::values::{parse_duration, parse_size};
 use context::epochs::lock_epochs;
 use context::exit::{CommandOutcome, CommandResult, Failure};
-use context::sole_copies;
 use context::{Context, RepositoryChoice, opening, replicas, versions};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
@@ -24,7 +23,7 @@ use engine::text::{escape, format};
 use monitoring::health::record::ReplicaHealth;
 use operations::notify::{self, Activity};
 use operations::purge;
-use operations::setup::waiting_hosts;
+use operations::setup::awaited;
 use support::schema::values::parse_percent;
 
 /// How long a scheduled run leaves pruning to the only machine that may do it, which may have been lost.
@@ -161,10 +160,6 @@ fn prune_and_notify(
     let (activity, args) = (Activity::of_repository("prune", &choice), &Args { no_regroup, ..args.clone() });
     let work = |activity: &mut Activity| {
         let repository = open()?.with_cache();
-        if !args.dry_run {
-            sole_copies::ensure_none_absent(context, &choice, &repository)?;
-            waiting_hosts::ensure_all_moved(&choice, &repository, context)?;
-        }
         let changed = (!args.dry_run).then_some(&choice);
         let outcome = prune_repository(context, (&repository, changed), args, activity)?;
         if outcome == CommandOutcome::Reported(ErrorKind::Partial) && activity.findings.is_empty() {
@@ -186,6 +181,7 @@ fn prune_repository(
     let _lock = if args.dry_run { None } else { lock_epochs(repository)? };
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
+    let awaited = choice.map(|choice| awaited::snapshots(choice, repository, context)).transpose()?;
     if !args.dry_run {
         catch_up::prepare_for_deletion(repository.client(), interrupt);
     }
@@ -196,6 +192,7 @@ fn prune_repository(
         interrupt,
         clock: context.clock,
         machine: &machine,
+        awaited: &awaited.unwrap_or(collect::AwaitedSnapshots::None),
     };
     let options = CollectOptions {
         is_dry_run: args.dry_run,

@@ -1,4 +1,4 @@
-//! `lifeboat undelete`: recovers forgotten snapshots.
+//! `lifeboat undelete`: recovers forgotten and void snapshots.
 
 use context::Context;
 use context::epochs::lock_epochs;
@@ -7,6 +7,7 @@ use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
+use engine::maintain::undelete;
 use engine::repo::keys::revoke;
 use engine::repo::snapshot::{Snapshot, listing};
 use engine::repo::validity::decisions::{DecisionKind, write_decision};
@@ -20,7 +21,9 @@ use serde::Serialize;
 ///
 /// Works until `lifeboat prune` has freed their space. Without arguments, lists the snapshots that can be recovered.
 ///
-/// It also recovers snapshots of a removed key that were missing or unreadable when the key was removed.
+/// It also recovers a snapshot that was missing during a prune, if all its data is still stored.
+///
+/// So it does with snapshots of a removed key that were missing or unreadable when the key was removed.
 /// Specify only snapshots that you trust: an attacker may have created others since.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
@@ -50,13 +53,22 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             && visibility.undelete_outcome(snapshot) != UndeleteOutcome::TooLate
             || visibility.can_accept(snapshot)
     };
-    let forgotten: Vec<&Snapshot> = all.iter().filter(is_forgotten).collect();
+    let mut forgotten: Vec<&Snapshot> = all.iter().filter(is_forgotten).collect();
+    let mut collected = Vec::from_iter(all.iter().filter(|one| visibility.is_collected(one)));
     if args.snapshots.is_empty() {
+        // A prune is deleting the forgotten ones.
+        collected.retain(|one| !visibility.decisions.is_forgotten(&one.id));
+        forgotten.extend(undelete::with_all_data(
+            &repository,
+            (&collected, &visibility.epoch),
+            context.interrupt()?,
+        )?);
         for one in forgotten.iter().filter(|one| visibility.can_accept(one)) {
             context.output.warning(&format!("{} is signed with a key that was removed", one.id.short()));
         }
         return list(context, forgotten);
     }
+    forgotten.extend(collected);
     let mut selected: Vec<&Snapshot> = Vec::new();
     for name in &args.snapshots {
         let matches = |one: &&&Snapshot| one.id.to_string().starts_with(&name.to_ascii_lowercase());
@@ -90,6 +102,11 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if selected.iter().any(|one| visibility.can_accept(one)) {
         let _lock = lock_epochs(&repository)?;
         revoke::accept_snapshots(&repository, &selected, &process::host_name(), context.clock.now())?;
+    }
+    let collected = Vec::from_iter(selected.iter().copied().filter(|one| visibility.is_collected(one)));
+    if !collected.is_empty() {
+        let _lock = lock_epochs(&repository)?;
+        undelete::revive(&repository, &collected, context.clock.now(), context.interrupt()?)?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
     let new_visibility = Visibility::read(client, keyring)?;

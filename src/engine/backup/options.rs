@@ -39,6 +39,8 @@ pub struct BackupOptions {
     pub user: Option<String>,
     pub job: Option<String>,
     pub tags: Vec<String>,
+    /// The names of the disks that take turns with the repository's.
+    pub other_disks: Vec<String>,
     /// Overrides the snapshot's time, which defaults to now.
     pub time: Option<Timestamp>,
     /// Read every file, even if the files cache says that it is unchanged.

@@ -145,7 +145,7 @@ fn finish(
     let hash = session.commit(repository.keyring(), &snapshot)?;
     // The snapshot is committed. Errors from here on cost time at the next backup, never data.
     if let Err(error) =
-        chain.extend(id, hash, epoch, snapshot.finished, !repository.client().is_in_fallback())
+        chain.extend(id, hash, epoch, snapshot.finished, !repository.client().is_below_quorum())
     {
         context.monitor.event(MonitorEvent::Detail(&format!(
             "cannot record this snapshot as the host's newest: {error}"
@@ -450,6 +450,7 @@ impl BackupRun<'_> {
             sources: prepared.source_names.clone(),
             missing: summary.missing_paths.clone(),
             tags,
+            other_disks: self.options.other_disks.clone(),
             user: self.options.user.clone(),
             root: RootChunks::encode(&root),
             parent,

@@ -16,3 +16,4 @@ pub mod restart;
 pub mod retention;
 pub mod sidecars;
 pub mod transfer;
+pub mod undelete;

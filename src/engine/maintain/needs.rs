@@ -27,6 +27,7 @@ use crate::repo::status::retained::{ObjectNeed, RetainedSet};
 use crate::repo::validity::decisions::{self, Decision, DecisionKind};
 use crate::repo::validity::epoch::{self, Epoch};
 use crate::repo::validity::epoch_store;
+use crate::repo::validity::standing::StoreHistory;
 use crate::repo::wal;
 use crate::store::client::Client;
 use crate::store::key::ObjectKey;
@@ -111,6 +112,36 @@ pub fn is_directly_deletable(key: &str) -> bool {
         | ObjectKind::Barrier
         | ObjectKind::Foreign => false,
     }
+}
+
+/// Classifies `keys` as far as a writer can: what a prune is known to have deleted is optional.
+pub fn classify_as_writer(
+    repository: &Repository,
+    keys: &BTreeSet<String>,
+) -> Result<ObjectNeeds, CollectError> {
+    let (client, mut needs) =
+        (repository.client(), classify_slots(repository.client(), repository.config(), keys)?);
+    let snapshots =
+        keys.iter().filter(|key| ObjectKind::of(key) == ObjectKind::Snapshot).flat_map(ObjectKey::new);
+    let history = StoreHistory::read(client, &repository.config().public)?;
+    if history.epoch.settled == 0 || !history.without_deleted(snapshots.collect(), client)?.is_empty() {
+        return Ok(needs);
+    }
+    let index = repository.open_index()?;
+    let hidden: HashSet<SegmentName> = keys.iter().filter_map(|key| segment_name(key)).collect();
+    let described = index.described_in(&(&index.segments() - &hidden));
+    for (key, need) in &mut needs.by_key {
+        let is_pruned = match ObjectKind::of(key) {
+            ObjectKind::Pack => pack_name(key).is_some_and(|name| !described.contains(&name)),
+            ObjectKind::Epoch => classify_epoch(key, &history.epoch) == ObjectNeed::Garbage,
+            kind => matches!(
+                kind,
+                ObjectKind::Snapshot | ObjectKind::Segment | ObjectKind::Decision | ObjectKind::HostNote
+            ),
+        };
+        *need = if is_pruned { ObjectNeed::Optional } else { *need };
+    }
+    Ok(needs)
 }
 
 /// Classifies `keys` against the current state of the repository. Needs a maintainer's key.

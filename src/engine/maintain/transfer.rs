@@ -15,6 +15,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::{CopyOrder, ObjectKind};
+use crate::store::sidecar;
 use crate::sys::parallel;
 
 /// Each transfer holds a whole pack in memory.
@@ -25,6 +26,8 @@ const PASSES_MAX: usize = 8;
 /// What happens to an object that both stores have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExistingObjects {
+    /// All stay as they are.
+    Skip,
     /// Those that several histories may have under one name must be equal. Others are replaced if their sizes differ.
     Keep,
     /// Like `Keep`, but an earlier transfer has written all of them, so any that differs is replaced.
@@ -63,12 +66,23 @@ impl TransferError {
 pub fn transfer(
     source: &Client,
     target: &Client,
+    existing: ExistingObjects,
+    monitor: &dyn Monitor,
+) -> Result<TransferStats, TransferError> {
+    let is_wanted = |key: &ObjectKey| ![ObjectKind::Probe, ObjectKind::Foreign].contains(&key.kind());
+    transfer_some((source, target), existing, &is_wanted, monitor)
+}
+
+/// Like [`transfer`], for the objects that are wanted, and their sidecars.
+pub(crate) fn transfer_some(
+    (source, target): (&Client, &Client),
     mut existing: ExistingObjects,
+    is_wanted: &dyn Fn(&ObjectKey) -> bool,
     monitor: &dyn Monitor,
 ) -> Result<TransferStats, TransferError> {
     let mut stats = TransferStats::default();
     for _ in 0..PASSES_MAX {
-        let present = match target.list("") {
+        let present = match target.list_stored("") {
             Err(StoreError::NoStore { .. }) => Vec::new(),
             listed => listed?,
         };
@@ -77,8 +91,10 @@ pub fn transfer(
         let mut objects = source.list("")?;
         objects.retain(|meta| {
             let is_compared = meta.key.is_contested() || existing == ExistingObjects::Compare;
-            ![ObjectKind::Probe, ObjectKind::Foreign].contains(&meta.key.kind())
-                && (is_compared || present.get(&meta.key) != Some(&meta.size))
+            let is_due =
+                |size: &u64| existing != ExistingObjects::Skip && (is_compared || *size != meta.size);
+            is_wanted(sidecar::object_of(&meta.key).as_ref().unwrap_or(&meta.key))
+                && present.get(&meta.key).is_none_or(is_due)
         });
         // Another history must be noticed before anything is written.
         let rank = |meta: &ObjectMeta| -> Option<CopyOrder> {
@@ -99,7 +115,7 @@ pub fn transfer(
             stats.copied_objects += sizes.iter().flatten().count() as u64;
             stats.copied_bytes += sizes.iter().flatten().sum::<u64>();
         }
-        if stats.copied_objects == copied_before {
+        if stats.copied_objects == copied_before || existing == ExistingObjects::Skip {
             return Ok(stats);
         }
         existing = ExistingObjects::Update;

@@ -2,6 +2,7 @@
 //!
 //! Each stage is its own type, so a call that needs the index does not compile without one.
 
+pub(crate) mod admission;
 pub(crate) mod cache;
 pub(crate) mod load_index;
 pub mod pin;
@@ -262,7 +263,7 @@ impl Repository {
             return Ok(());
         }
         // A mirror that was unplugged during a prune may be all that is left.
-        if current.number < highest_seen && self.client.is_in_fallback() {
+        if current.number < highest_seen && self.client.is_below_quorum() {
             return Ok(());
         }
         match epoch_store::check_rollback(&self.history_dir(), highest_seen, current) {

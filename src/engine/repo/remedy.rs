@@ -25,6 +25,10 @@ pub enum Remedy {
     },
     /// Replace an epoch record or list of which no copy is intact. Nothing else can be checked until then.
     RestartEpochs,
+    /// Make void snapshots valid again, whose data is all there.
+    Undelete {
+        snapshots: Vec<SnapshotId>,
+    },
     Repair,
     /// Run the check again, and read the packs.
     ReadData,
@@ -101,6 +105,9 @@ impl From<Remedy> for RemedyCommand {
         let (action, words, names): (&str, &[&str], Vec<String>) = match remedy {
             Remedy::Sync { replica } => ("sync", &["replica", "sync"], replica.into_iter().collect()),
             Remedy::RestartEpochs => ("restart-epochs", &["repair", "--epochs"], Vec::new()),
+            Remedy::Undelete { snapshots } => {
+                ("undelete", &["undelete"], snapshots.iter().map(SnapshotId::to_string).collect())
+            }
             Remedy::Repair => ("repair", &["repair"], Vec::new()),
             Remedy::ReadData => ("read-data", &["check", "--read-data"], Vec::new()),
             Remedy::Backup => ("backup", &["backup"], Vec::new()),
@@ -143,7 +150,10 @@ impl Remedy {
         remedies.dedup();
         let join = |mut first: Remedy, next: Remedy| {
             match (&mut first, next) {
-                (Remedy::Forget { snapshots }, Remedy::Forget { snapshots: more }) => snapshots.extend(more),
+                (Remedy::Forget { snapshots }, Remedy::Forget { snapshots: more })
+                | (Remedy::Undelete { snapshots }, Remedy::Undelete { snapshots: more }) => {
+                    snapshots.extend(more)
+                }
                 (Remedy::Accept { objects }, Remedy::Accept { objects: more }) => objects.extend(more),
                 _ => {}
             }
@@ -179,6 +189,7 @@ impl Remedy {
                     "run {command}, which makes every repair that loses no data, and lists any further steps"
                 )
             }
+            Remedy::Undelete { .. } => format!("all its data is still stored; run {command}"),
             Remedy::ReadData => format!("run {command}"),
             Remedy::Backup => {
                 format!(

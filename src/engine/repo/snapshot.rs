@@ -112,6 +112,9 @@ pub struct Snapshot {
     /// True if the host knew that the snapshot before this one was lost, and not deleted by a prune.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_loss: bool,
+    /// The names of the disks that took turns with the one that got this backup. They may have later ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_disks: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<SnapshotMachine>,
     /// For a snapshot that another program made.
@@ -158,6 +161,7 @@ impl Snapshot {
             replaces: None,
             is_untrusted: false,
             follows_loss: false,
+            other_disks: Vec::new(),
             machine: None,
             imported: None,
             twin: None,

@@ -256,8 +256,8 @@ impl Client {
     }
 
     /// Whether a backup is going on without its write quorum.
-    pub(crate) fn is_in_fallback(&self) -> bool {
-        self.store.replicas().is_some_and(|replicas| replicas.replica_set().is_in_fallback())
+    pub(crate) fn is_below_quorum(&self) -> bool {
+        self.store.replicas().is_some_and(|replicas| replicas.replica_set().is_below_quorum())
     }
 
     /// Like [`Client::list`], but omits objects held by fewer replicas than the write quorum.

@@ -60,10 +60,8 @@ pub struct DiskRotation {
     /// True once an earlier disk has been reconnected. Until then, a new one may only have replaced a broken one.
     pub has_turned: bool,
     /// For a replica: the keys of its snapshots that have missed the write quorum, each with its disk.
-    pub sole_copies: BTreeMap<String, Option<DiskId>>,
-    /// Those of them that have been copied to the other replicas, under new ids.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub copied_back: BTreeSet<String>,
+    #[serde(rename = "sole_copies")]
+    pub unacknowledged: BTreeMap<String, Option<DiskId>>,
 }
 
 impl DiskRotation {
@@ -189,11 +187,11 @@ impl RotationStatus {
     }
 
     /// Names the snapshots that only this replica has, on the first disk in use that `is_selected`.
-    pub fn describe_sole_copies(&self, is_selected: impl Fn(Option<DiskId>) -> bool) -> Option<String> {
+    pub fn describe_unacknowledged(&self, is_selected: impl Fn(Option<DiskId>) -> bool) -> Option<String> {
         let (rotation, replica) = (&self.rotation, self.replica.as_ref()?);
         let disks = rotation.in_use().map(|disk| (Some(disk.id), format!("{replica}, disk {}", disk.name)));
         disks.chain([(None, replica.clone())]).filter(|(id, _)| is_selected(*id)).find_map(|(id, place)| {
-            let keys = rotation.sole_copies.iter().filter(|(_, disk)| **disk == id);
+            let keys = rotation.unacknowledged.iter().filter(|(_, disk)| **disk == id);
             match &Vec::from_iter(keys.filter_map(|(key, _)| Some(parse_key(key)?.1.short())))[..] {
                 [] => None,
                 [only] => Some(format!("snapshot {only} lies only on {place}")),
@@ -236,7 +234,7 @@ impl RotationStatus {
         let damaged = rotation.in_use().find(|disk| disk.is_damaged && !is_damage_reported);
         let incomplete = rotation.disconnected().find(|disk| disk.is_incomplete);
         let unsynced = self
-            .describe_sole_copies(|id| rotation.disconnected().any(|disk| Some(disk.id) == id))
+            .describe_unacknowledged(|id| rotation.disconnected().any(|disk| Some(disk.id) == id))
             .or(incomplete
                 .map(|disk| format!("{} could not take its last backups, and may be full", disk.name)));
         let (text, command) = match (damaged, unsynced) {

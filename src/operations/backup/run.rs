@@ -9,7 +9,7 @@ use context::console::ProgressDisplay;
 use context::exit::{CommandResult, Failure};
 use context::rotation;
 use context::{Context, RepositoryChoice};
-use context::{locks, opening, repair_log, replicas, sole_copies};
+use context::{histories, locks, opening, repair_log, replicas, unacknowledged};
 use database::client::DumpSource;
 use engine::backup::error::BackupError;
 use engine::backup::options::{BackupOptions, BackupSource};
@@ -44,7 +44,6 @@ use crate::inventory;
 use crate::kit::passphrase_files;
 use crate::status::host_report::RepositoryAccess;
 use crate::status::inventory::job_scopes;
-use crate::status::outage;
 use crate::status::rotation::record_write;
 use crate::wal_archiver;
 
@@ -115,13 +114,16 @@ impl<'a> JobRun<'a> {
                 .output
                 .warn(&format!("job {name}: an earlier run was killed; its project was resumed"));
         }
-        let backup_spec = self.build_spec()?;
+        let mut backup_spec = self.build_spec()?;
         let mut initial_sources = Some(self.resolve(&backup_spec)?);
         let destination = self.destination()?;
         let client = destination.repository.client();
+        let disks = rotation::load(self.context, &client.location());
+        let others = disks.disconnected().filter(|_| client.store().replicas().is_none());
+        backup_spec.options.other_disks = others.map(|disk| disk.name.clone()).collect();
         catch_up::restore_quorum(client, self.interrupt);
         let replica_set = replicas::replica_set(client).ok();
-        replica_set.inspect(|set| set.allow_fallback(true));
+        replica_set.inspect(|set| set.allow_below_quorum(true));
         self.repair_archivers(&backup_spec, &destination);
         let progress = self.progress();
         let engine =
@@ -145,7 +147,7 @@ impl<'a> JobRun<'a> {
                 self.advise_pause(&backup_spec, matches!(error, BackupError::Attachment { .. }))
             }))
         });
-        replica_set.inspect(|set| set.allow_fallback(false));
+        replica_set.inspect(|set| set.allow_below_quorum(false));
         let report = report?;
         self.advise_pause(
             &backup_spec,
@@ -217,7 +219,7 @@ impl<'a> JobRun<'a> {
             holders.iter().any(|one| one == name)
         });
         if let (Ok(choice), Ok(key)) = (self.choice(), object_key(&report.host, &report.snapshot)) {
-            sole_copies::record(self.context, &choice, &key, &holders);
+            unacknowledged::record(self.context, &choice, &key, &holders);
         }
         let state = replicas::replica_set(client).map(|set| set.state().replicas).unwrap_or_default();
         let replicas = Some(state.iter().map(ReplicaHealth::from).collect());
@@ -337,9 +339,12 @@ impl<'a> JobRun<'a> {
 
     fn destination(&self) -> Result<JobDestination, Failure> {
         self.repository_access.replace(RepositoryAccess::Refused);
-        outage::copy_back(self.context, &self.choice()?);
-        let repository =
-            opening::repository_for(self.context, self.job.map(|(_, job)| job), OpenPurpose::Backup)?;
+        let open =
+            || opening::repository_for(self.context, self.job.map(|(_, job)| job), OpenPurpose::Backup);
+        let mut repository = open()?;
+        if histories::reconcile_replicas(self.context, &self.choice()?, repository.client()) {
+            repository = open()?;
+        }
         self.repository_access.replace(RepositoryAccess::Open(Box::new(repository.clone())));
         let (choice, local_paths) = (self.choice()?, self.context.local_paths()?);
         Ok(JobDestination {

@@ -283,6 +283,7 @@ fn backup_options(
         user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
         job: job.map(|(name, _)| name.to_owned()),
         tags,
+        other_disks: Vec::new(),
         time: request.time,
         force: read_options.force,
         ignored_metadata: IgnoredMetadata {

@@ -7,7 +7,8 @@ mod host;
 mod next_steps;
 mod retarget;
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
 
 use config::global::opening_options;
 use config::model::Settings;
@@ -20,6 +21,7 @@ use context::selection::{self, FilterArgs};
 use context::{missing_jobs, opening};
 use engine::base::role::Role;
 use engine::base::text_decode;
+use engine::base::time::Timestamp;
 use engine::maintain::replicas::catch_up::acknowledged_snapshots;
 use engine::repo::config::Config;
 use engine::repo::open::Repository;
@@ -38,6 +40,16 @@ pub struct BootstrapRequest {
     pub host: Option<String>,
     pub fingerprint: Option<String>,
     pub force: bool,
+}
+
+/// What a kit adds to a bootstrap.
+pub struct OpenedKit<'a> {
+    /// The restored configuration is pointed at it.
+    pub passphrase_file: &'a Path,
+    pub host: &'a str,
+    pub made: Timestamp,
+    /// Its copies of the host's files, by their paths below the configuration's directory.
+    pub files: BTreeMap<PathBuf, String>,
 }
 
 #[derive(Serialize)]
@@ -61,10 +73,10 @@ pub struct BootstrapReport {
     pub others: Vec<String>,
 }
 
-/// Runs the bootstrap. If `kit_passphrase_file` is a kit's passphrase file, the restored configuration is pointed at it.
+/// Runs the bootstrap.
 pub fn restore_configuration(
     request: &BootstrapRequest,
-    kit_passphrase_file: Option<&Path>,
+    kit: Option<&OpenedKit<'_>>,
     context: &Context,
 ) -> Result<BootstrapReport, Failure> {
     // If the specified configuration file does not exist, it is the destination; use default settings until then.
@@ -79,8 +91,10 @@ pub fn restore_configuration(
     if host.is_none() {
         problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
     }
-    let mut files = fetch(host.as_deref(), &path, &repository, &mut problems)?;
-    install(&mut files, (&url, kit_passphrase_file), &path, request.force, context)?;
+    // With `--as-of`, the user asks for an earlier state.
+    let copies = kit.filter(|kit| host.as_deref() == Some(kit.host) && context.global.as_of.is_none());
+    let mut files = fetch(host.as_deref(), &path, (&repository, copies), &mut problems)?;
+    install(&mut files, (&url, kit.map(|kit| kit.passphrase_file)), &path, request.force, context)?;
     let mut settings = Settings::default();
     if files.iter().any(|(file, _)| *file == path) {
         mark_recovered(context, host.as_deref())?;
@@ -175,11 +189,12 @@ pub(crate) fn config_destination(context: &Context) -> Result<PathBuf, Failure> 
     Ok(absolute(path))
 }
 
-/// Fetches all runbooks and the files published by `host`, each with its destination path.
+/// Fetches all runbooks and the files published by `host`, each with its destination path. The store may have been away
+/// when they last changed, so the kit's copy is taken if that is newer.
 fn fetch(
     host: Option<&str>,
     path: &Path,
-    repository: &Repository,
+    (repository, kit): (&Repository, Option<&OpenedKit<'_>>),
     problems: &mut Vec<String>,
 ) -> Result<Vec<(PathBuf, String)>, Failure> {
     let client = repository.client();
@@ -196,13 +211,23 @@ fn fetch(
         let file_path = dir.join(RUNBOOKS_DIR).join(format!("{name}.toml"));
         to_fetch.push((name, file_path));
     }
+    let is_plain = |name: &&PathBuf| name.components().all(|part| matches!(part, Component::Normal(_)));
+    let place =
+        |name: &PathBuf| if name == Path::new(CONFIG_NAME) { path.to_owned() } else { dir.join(name) };
+    let copies = kit.iter().flat_map(|kit| &kit.files).filter(|(name, _)| is_plain(name));
+    let mut copies: BTreeMap<PathBuf, &String> = copies.map(|(name, text)| (place(name), text)).collect();
     let mut files = Vec::new();
     for (name, file_path) in to_fetch {
         match library::fetch(client, repository.keyring(), &name, None) {
-            Ok(found) => files.push((file_path, found.published.text)),
+            Ok(found) => {
+                let newer =
+                    copies.remove(&file_path).filter(|_| kit.is_some_and(|kit| kit.made > found.time));
+                files.push((file_path, newer.cloned().unwrap_or(found.published.text)));
+            }
             Err(error) => problems.push(Failure::from(&error).context(&name).message().to_owned()),
         }
     }
+    files.extend(copies.into_iter().map(|(file_path, text)| (file_path, text.clone())));
     Ok(files)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! It converts a passphrase or shares to key files for the next commands, such as `bootstrap`.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use config::environment;
@@ -22,7 +23,7 @@ use engine::sys::file::{
 use engine::text::escape;
 
 use crate::bootstrap;
-use crate::bootstrap::BootstrapReport;
+use crate::bootstrap::{BootstrapReport, OpenedKit};
 use crate::kit::{
     CREDENTIALS_FILE, FILE_MAX_BYTES, KIT_DIR, KitManifest, MANIFEST_FILE, PASSPHRASE_FILE, SITE_DIR, access,
     key, passphrase_files, rclone, sealing, site,
@@ -60,6 +61,12 @@ pub fn open(
     let has_site = dir.join(SITE_DIR).exists();
     // The data matters more, so a failure here stops nothing.
     let unsealed = sealing::install(&dir, &manifest, &passphrase, context);
+    let files = site::read(&dir, &passphrase).unwrap_or_else(|failure| {
+        context.output.warning(&format!("the kit's copy of the configuration: {}", failure.message()));
+        BTreeMap::new()
+    });
+    let kit =
+        OpenedKit { passphrase_file: &passphrase_file, host: &manifest.host, made: manifest.made, files };
     let opened = install_credentials(&dir, &passphrase, context).and_then(|()| {
         access::install(&dir, &manifest, &passphrase, context)?;
         install_certificates(&manifest, context)?;
@@ -74,9 +81,8 @@ pub fn open(
                 fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
                 force: request.force,
             };
-            let restore_config = || {
-                show(&bootstrap::restore_configuration(&request, Some(&passphrase_file), context)?, context)
-            };
+            let restore_config =
+                || show(&bootstrap::restore_configuration(&request, Some(&kit), context)?, context);
             if !(should_recover && is_bucket) {
                 match restore_config() {
                     Err(failure)

@@ -1,9 +1,11 @@
 //! The kit's copy of the configuration, runbooks and plans. Any of them may hold a password, so the copy is encrypted.
 //!
-//! `kit open` takes these files from the repository; the copy is for when that is out of reach. It is encrypted to a
+//! `kit open` takes these files from the repository, unless the copy is newer, or that is out of reach. It is encrypted to a
 //! key of its own, and that key with the kit's passphrase, so that a renewal needs only this machine's record.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use context::exit::Failure;
 use context::opening::prompts;
@@ -78,20 +80,36 @@ pub(crate) fn is_clear(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "toml")
 }
 
+/// The copy in the unpacked kit `dir`, by path below [`SITE_DIR`]. Empty if `passphrase` opens no such copy.
+pub(crate) fn read(dir: &Path, passphrase: &SecretText) -> Result<BTreeMap<PathBuf, String>, Failure> {
+    let dir = dir.join(SITE_DIR);
+    let unpack = |archive: &[u8]| {
+        let read = |entry: io::Result<tar::Entry<'_, &[u8]>>| {
+            let entry = entry?;
+            Ok((entry.path()?.into_owned(), io::read_to_string(entry)?))
+        };
+        tar::Archive::new(archive).entries()?.map(read).collect::<io::Result<_>>()
+    };
+    match decrypt(&dir, passphrase)? {
+        Some(archive) => Ok(unpack(&archive).map_err(|error| SysError::at("read", &dir, error))?),
+        None => Ok(BTreeMap::new()),
+    }
+}
+
 /// Decrypts the copy in the unpacked kit `dir`, into [`SITE_DIR`]. Does nothing if `passphrase` opens no such copy.
 pub(crate) fn unseal(dir: &Path, passphrase: &SecretText) -> Result<(), Failure> {
     let dir = dir.join(SITE_DIR);
+    let Some(archive) = decrypt(&dir, passphrase)? else { return Ok(()) };
+    Ok(tar::Archive::new(&archive[..]).unpack(&dir).map_err(|error| SysError::at("write to", &dir, error))?)
+}
+
+fn decrypt(dir: &Path, passphrase: &SecretText) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
     if !dir.join(ARCHIVE_FILE).exists() {
-        return Ok(());
+        return Ok(None);
     }
     let read = |name: &str| read_bounded(&dir.join(name), SECRETS_MAX_BYTES);
     let Some(identity) = IdentitySet::passphrase(passphrase.clone()).open_slot(&read(KEY_FILE)?)? else {
-        return Ok(());
+        return Ok(None);
     };
-    let Some(archive) =
-        IdentitySet::parse(&identity, KEY_FILE, &prompts())?.open_slot(&read(ARCHIVE_FILE)?)?
-    else {
-        return Ok(());
-    };
-    Ok(tar::Archive::new(&archive[..]).unpack(&dir).map_err(|error| SysError::at("write to", &dir, error))?)
+    Ok(IdentitySet::parse(&identity, KEY_FILE, &prompts())?.open_slot(&read(ARCHIVE_FILE)?)?)
 }

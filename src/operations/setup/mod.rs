@@ -7,6 +7,7 @@
 mod action;
 mod addition;
 mod answers;
+pub mod awaited;
 mod bucket;
 mod change;
 mod document;
@@ -27,7 +28,7 @@ mod steps;
 pub mod take_over;
 mod test_restore;
 mod values;
-pub mod waiting_hosts;
+mod waiting_hosts;
 mod whole_machine;
 
 use std::ffi::OsString;

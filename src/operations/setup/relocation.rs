@@ -3,7 +3,6 @@
 //! Backups go on to the old store meanwhile, and pause only for the last objects. It keeps everything, and gets a note of the move.
 
 pub(crate) mod advice;
-mod divergence;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,13 +14,14 @@ use context::opening::{self, Credentials};
 use context::scratch::ScratchDir;
 use context::secrets::OtherKeys;
 use context::selection::own_hosts;
-use context::{Context, RepositoryChoice, replicas, rotation, sole_copies};
+use context::{Context, RepositoryChoice, histories, replicas, rotation, unacknowledged};
 use engine::base::error_kind::ErrorKind;
-use engine::base::monitor::MonitorEvent;
+use engine::base::monitor::{MonitorEvent, NullMonitor};
 use engine::base::role::Role;
 use engine::base::warnings;
 use engine::maintain::check::{CheckContext, CheckOptions, ReadData, check};
 use engine::maintain::replicas::catch_up;
+use engine::maintain::replicas::reconcile::copy_records;
 use engine::maintain::transfer::{ExistingObjects, transfer};
 use engine::repo::config::detect::StoreContents;
 use engine::repo::hosts::moves::{self, HostMove};
@@ -31,6 +31,7 @@ use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::{Repository, history_dir};
 use engine::repo::snapshot::choose::SnapshotList;
 use engine::repo::status::freshness;
+use engine::repo::validity::standing::{Standing, StoreHistory, standing};
 use engine::store::client::Client;
 use engine::store::error::StoreError;
 use engine::store::location;
@@ -48,7 +49,6 @@ use crate::setup::change::stores::{inspect, is_on_system_disk, is_same_store};
 use crate::setup::relocation::advice::{FinishedMove, MoveOutcome, Overlap};
 use crate::setup::values::source_on_same_device;
 use crate::setup::waiting_hosts;
-use crate::status::outage;
 
 /// The file in the state directory that names the target of an unfinished move.
 const MARKER_FILE: &str = "moving-to";
@@ -65,9 +65,10 @@ pub(crate) fn move_repository(
     context: &Context,
 ) -> Result<MoveOutcome, Failure> {
     let choice = context.other_repository(name, &OtherKeys::default())?;
-    outage::copy_back(context, &choice);
     let target_choice = RepositoryChoice { url: url.to_owned(), replicas: Vec::new(), ..choice.clone() };
-    let source = match opening::open_choice(context, &choice, Role::Restorer) {
+    let open = || opening::open_choice(context, &choice, Role::Restorer);
+    let source = match open() {
+        Ok(source) if histories::reconcile_replicas(context, &choice, source.client()) => open()?,
         Ok(source) => source,
         Err(failure) => {
             let Some(copy) = open_copy(&choice, &target_choice, context) else {
@@ -81,7 +82,7 @@ pub(crate) fn move_repository(
     let existing = existing_objects(&source, &target_choice, &marker, context)?;
     let target = opening::store(context, &target_choice, ExpectedContents::Nothing)?;
     let is_copy = matches!(inspect(url, &target_choice, context)?, StoreContents::Repository(_));
-    if is_copy && divergence::has_diverged(&source, &target_choice, context)? {
+    if is_copy && has_own_history(&target, &source)? {
         return join((&source, &choice), (&target, &target_choice), accepts_loss, switch, context);
     }
     ensure_suitable(&source, &target)?;
@@ -103,7 +104,7 @@ pub(crate) fn move_repository(
         return Err(failure);
     }
     // Reading everything back takes long enough for a scheduled prune.
-    if is_copy && divergence::has_diverged(&source, &target_choice, context)? {
+    if is_copy && has_own_history(&target, &source)? {
         return join((&source, &choice), (&target, &target_choice), accepts_loss, switch, context);
     }
     let _locks = lock_jobs(name, context)?;
@@ -162,7 +163,20 @@ fn record_waiting_hosts(
     Ok(Vec::from_iter(hosts))
 }
 
-/// Switches to a `target` that has diverged from `source`. Unless the user `accepts_loss`, it first gets the snapshots.
+/// Whether `target`, which has a copy of the repository, has been pruned since, so that it must not get every object.
+fn has_own_history(target: &Client, source: &Repository) -> Result<bool, Failure> {
+    let read = |client| StoreHistory::read(client, &source.config().public);
+    let (theirs, ours) = (read(target)?, read(source.client())?);
+    match standing(&theirs, &ours) {
+        Standing::Equal | Standing::Behind => Ok(false),
+        Standing::Ahead => Ok(ours.snapshots_unknown_to(&theirs)?.is_empty()),
+        Standing::Diverged => Ok(true),
+        Standing::Unknown(error) => Err(Failure::from(&error)),
+    }
+}
+
+/// Switches to a `target` that has its own history, and first gives it the snapshots of `source`. If the user `accepts_loss`,
+/// that may fail.
 fn join(
     (source, old): (&Repository, &RepositoryChoice),
     (target, new): (&Client, &RepositoryChoice),
@@ -171,26 +185,32 @@ fn join(
     context: &Context,
 ) -> Result<MoveOutcome, Failure> {
     let _locks = lock_jobs(&old.title(), context)?;
-    if !old.replicas.is_empty() {
-        return Err(Failure::usage(format!(
-            "{} has diverged from this repository, and so from its mirrors",
-            new.url
-        ))
-        .hint("remove them with --remove-mirror, move, and add empty ones"));
-    }
-    if !accepts_loss {
-        divergence::copy_snapshots((source, old), &new.url, context)?;
-    }
+    let (old_url, new_url) = (location::without_options(&old.url), location::without_options(&new.url));
+    let bring_snapshots = || {
+        let joined = source.with_client(target.clone()).with_newest_keys()?;
+        histories::reconcile_store(context, &joined, (source.client(), old_url))?;
+        copy_records(&joined, source.client(), &NullMonitor)
+            .map_err(|error| Failure::from_error(error.kind(), &error))
+    };
+    let advice = match bring_snapshots() {
+        Ok(()) => format!(
+            "{new_url} has the snapshots of {old_url}, but they were not read back. Keep {old_url} until `lifeboat check --read-data` has passed."
+        ),
+        Err(_) if accepts_loss => format!(
+            "{new_url} lacks the snapshots that {old_url} has got since the first host moved, so keep that."
+        ),
+        Err(failure) => {
+            return Err(failure.context(&format!("{new_url} has another history")).hint(
+                "add --accept-loss to switch without this machine's newer snapshots, and fetch them on the maintaining \
+                 machine with `lifeboat copy`",
+            ));
+        }
+    };
     carry_state(source, (target, &new.url), false, context)?;
     switch()?;
     remove_if_present(&context.state_dir()?.join(MARKER_FILE))?;
     // A store that is being replaced may well be full or read-only.
     let _ = announce(source, old, &new.url, context);
-    let (old, new) = (location::without_options(&old.url), location::without_options(&new.url));
-    let lacking = if accepts_loss { "snapshots, keys and drills" } else { "keys and drills" };
-    let advice = format!(
-        "{new} lacks the {lacking} that {old} has got since the first host moved. Keep {old} until you have checked those."
-    );
     Ok(MoveOutcome::new(&advice, false))
 }
 
@@ -278,10 +298,12 @@ fn source_gaps(
         gaps.push(text);
     }
     gaps.extend(
-        sole_copies::settle(context, choice, (client, source.config()))
+        unacknowledged::settle(context, choice, (client, source.config()))
             .map(|text| format!("{text}, so connect that")),
     );
     let unreachable = replicas::unreachable(client).into_iter().filter(|one| one.role == "required");
+    let diverged = replicas::replica_set(client).into_iter().flat_map(|set| set.diverged_members());
+    gaps.extend(diverged.map(|(one, _)| format!("{} has another history, so keep it", one.spec.name)));
     gaps.extend(unreachable.map(|one| {
         format!("{} could not be read, so keep it if it still exists", location::without_options(&one.url))
     }));

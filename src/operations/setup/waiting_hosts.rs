@@ -1,6 +1,7 @@
 //! Holds up `prune` after a move, until the other hosts have moved too.
 //!
-//! They go on backing up to the old store, and bring those snapshots along. A prune that has not seen them makes them void.
+//! They go on backing up to the old store, and bring those snapshots along. After a prune that has not seen them, only a
+//! maintainer's key could do that.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,7 +10,6 @@ use std::time::Duration;
 use context::exit::Failure;
 use context::selection::own_hosts;
 use context::{Context, RepositoryChoice, opening, replicas};
-use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::repo::open::Repository;
 use engine::repo::open::pin::LocationPin;
@@ -18,7 +18,6 @@ use engine::repo::snapshot::{Snapshot, object_key};
 use engine::store::client::Client;
 use engine::store::location;
 use engine::sys::file::{read_json, remove_if_present, write_json};
-use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
 const RECORD_FILE: &str = "waiting-hosts";
@@ -82,14 +81,14 @@ pub(super) fn give_up(choice: &RepositoryChoice, context: &Context) -> Result<bo
     Ok(was_waiting)
 }
 
-/// Fails while another host may still back up to the store from which `repository` has moved.
-pub fn ensure_all_moved(
+/// Names the other hosts that may still back up to the store from which `repository` has moved, if there are any.
+pub(crate) fn describe(
     choice: &RepositoryChoice,
     repository: &Repository,
     context: &Context,
-) -> Result<(), Failure> {
+) -> Result<Option<String>, Failure> {
     let path = record_path(&location::parse(&choice.url)?.location(), context)?;
-    let Some(record) = read_json::<UnfinishedMove>(&path, FILE_MAX_BYTES) else { return Ok(()) };
+    let Some(record) = read_json::<UnfinishedMove>(&path, FILE_MAX_BYTES) else { return Ok(None) };
     // The move of a third host may have brought newer snapshots from the old store.
     let old = opening::single_store(context, &replicas::with_short_timeout(choice), &record.old_url).ok();
     let is_new = |newest: &Snapshot| {
@@ -99,13 +98,10 @@ pub fn ensure_all_moved(
     let listed = SnapshotList::read(repository.client(), repository.keyring())?;
     let hosts = Vec::from_iter(unmoved_hosts(&listed.snapshots, is_new, context)).join(", ");
     if hosts.is_empty() {
-        return give_up(choice, context).map(drop);
+        return give_up(choice, context).map(|_| None);
     }
-    let text = format!(
-        "cannot prune until these hosts have moved from {}: {hosts}",
+    Ok(Some(format!(
+        "these hosts have not moved from {}: {hosts}",
         location::without_options(&record.old_url)
-    );
-    Err(Failure::new(ErrorKind::Deferred, escape::text(&text)).hint(
-        "run the same `lifeboat setup --move-to` on each; if they are retired, run `lifeboat setup --accept-loss` here",
-    ))
+    )))
 }

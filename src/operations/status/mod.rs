@@ -9,7 +9,6 @@ pub mod health;
 pub(crate) mod host_rename;
 pub mod host_report;
 pub mod inventory;
-pub mod outage;
 pub mod printed;
 pub mod rotation;
 pub mod wal;

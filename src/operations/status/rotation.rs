@@ -7,7 +7,7 @@ use context::opening::{self, Credentials};
 use context::published::SiteFiles;
 use context::scratch::ScratchDir;
 use context::{Context, RepositoryChoice};
-use context::{disks, rotation, sole_copies};
+use context::{disks, rotation, unacknowledged};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
@@ -155,7 +155,7 @@ pub fn record_write(
     };
     let damaged = rotation::record_replicas(context, disk, is_complete);
     rotation::record_incomplete(context, choice, |name| Some(is_complete(name)));
-    sole_copies::settle(context, choice, disk)
+    unacknowledged::settle(context, choice, disk)
         .inspect(|text| context.output.warning(&format!("{text}; connect it")));
     for disk_name in &damaged {
         context.output.warning(&format!(

@@ -31,11 +31,20 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
     }
     let (comparison, permit) =
         status::compare_with_permit(context, &client, CompareDepth::deep_if(args.delete_objects))?;
+    if members[index].diverged().is_some() {
+        return Err(Failure::new(
+            ErrorKind::Damage,
+            format!("{} has another history, with snapshots of its own", args.name),
+        )
+        .hint("`lifeboat replica sync` copies them, with a maintainer's key"));
+    }
     if !comparison.replicas[index].is_reachable {
         return Err(unreadable_error(&args.name));
     }
     let redundant = check_redundant(&comparison, permit.as_ref(), index, &client)?;
-    let only_here = redundant.as_ref().err().cloned().unwrap_or_default();
+    let mut only_here = redundant.as_ref().err().cloned().unwrap_or_default();
+    // A writer's key can tell that a prune has deleted these, but may not delete them.
+    only_here.retain(|key| args.delete_objects || permit.is_some() || !comparison.optional.contains(key));
     let mut deleted = 0;
     if args.delete_objects {
         if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {

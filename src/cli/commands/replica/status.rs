@@ -8,6 +8,7 @@ use engine::base::role::Role;
 use engine::maintain::needs;
 use engine::maintain::needs::ObjectNeeds;
 use engine::maintain::replicas::heal;
+use engine::repo::open::Repository;
 use engine::repo::status::permit::PrunePermit;
 use engine::repo::status::retained::ObjectNeed;
 use engine::store::client::Client;
@@ -144,13 +145,22 @@ pub(crate) fn compare_with_permit(
     let mut needs = ObjectNeeds::without_key(&extra);
     if !needs.keys_with(ObjectNeed::Unknown).is_empty() {
         let opened = opening::repository(context, None, Role::Maintainer);
-        match opened.and_then(|repository| Ok(needs::classify_now(&repository, &extra, interrupt)?)) {
-            Ok(judged) => needs = judged,
-            Err(failure) => context.output.warning(&format!(
+        let classify = |repository: Repository| {
+            if repository.keyring().role() < Role::Maintainer {
+                needs = needs::classify_as_writer(&repository, &extra)?;
+                if needs.keys_with(ObjectNeed::Unknown).is_empty() {
+                    return Ok(());
+                }
+            }
+            needs = needs::classify_now(&repository, &extra, interrupt)?;
+            Ok(())
+        };
+        if let Err(failure) = opened.and_then(classify) {
+            context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
                 format::pluralize(extra.len() as u64, "object", "objects"),
                 failure.message()
-            )),
+            ));
         }
     }
     comparison.classify_extra(

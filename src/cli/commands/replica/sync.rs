@@ -3,20 +3,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::opening::has_key;
-use context::{Context, RepositoryChoice, sole_copies};
+use context::{Context, RepositoryChoice, unacknowledged};
 use context::{disks, rotation};
-use context::{opening, replicas};
+use context::{histories, opening, replicas};
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::monitor::MonitorEvent;
 use engine::base::role::Role;
 use engine::maintain::needs;
 use engine::maintain::replicas::catch_up;
-use engine::maintain::replicas::heal::{HealReport, heal};
+use engine::maintain::replicas::heal::{self, HealReport, heal};
 use engine::repo::config::detect::{StoreContents, detect_contents};
 use engine::repo::keys::slots::removal;
-use engine::repo::objects::spare;
+use engine::repo::objects::{quarantine, spare};
 use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::stores::load_config;
 use engine::repo::status::freshness;
@@ -27,10 +28,9 @@ use engine::store::key::ObjectKey;
 use engine::store::replicas::compare::{CompareDepth, ReplicaDiff};
 use engine::store::replicas::spec::ReplicaSetOptions;
 use engine::store::replicas::status::ReplicaState;
-use engine::store::replicas::{DEEP_SYNC_HINT, SyncContext, SyncStats, outdated};
+use engine::store::replicas::{DEEP_SYNC_HINT, SyncContext, SyncStats};
 use engine::text::{escape, format};
 use monitoring::health::record::{ReplicaHealth, RunMetrics};
-use operations::status::outage;
 use operations::status::rotation::ensure_mounted;
 use serde::Serialize;
 
@@ -83,14 +83,9 @@ pub(super) fn run_with(
     }
     let replica_options = ReplicaSetOptions { awaits_all: true, ..choice.replica_options };
     let choice = &RepositoryChoice { replica_options, ..choice.clone() };
-    outage::copy_back(context, choice);
     let open = || opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names));
     let mut client = open()?;
-    if !outdated::suspects(&client).is_empty() {
-        // With a key, this finds the snapshots of another machine's outage, which the sync would make void.
-        drop(client);
-        opening::open_choice(context, choice, Role::Writer)?;
-        outage::copy_back(context, choice);
+    if histories::reconcile_replicas(context, choice, &client) {
         client = open()?;
     }
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
@@ -103,15 +98,29 @@ pub(super) fn run_with(
     let is_source_behind = is_filled_from_stale_store(args, choice, &client, context);
     client.with_replicas(|set| set.exclude_small_mirrors());
     let mut synced = sync(args, context, &client)?;
-    let healed = if args.deep {
+    let progress = || context.output.progress();
+    let has_rival_records = || {
+        let comparison =
+            heal::compare(&client, CompareDepth::Listings, &*progress(), context.interrupt_flag());
+        comparison
+            .iter()
+            .flat_map(|all| &all.replicas)
+            .flat_map(|one| &one.different)
+            .any(|key| heal::is_numbered_record(key))
+    };
+    let has_failed = synced.iter().any(|one| !one.failures.is_empty());
+    let healed = if args.deep || has_failed && has_key(choice) && has_rival_records() {
         let repository = opening::repository(context, None, Role::Restorer)?;
-
+        // A record that has lost its name to another store's is no damage, so it is kept.
+        let set_aside = &mut |key: &ObjectKey, body: &Bytes| {
+            !heal::is_numbered_record(key.as_str()) || quarantine::save_body(&repository, key, body).is_ok()
+        };
         heal(
             &repository,
-            CompareDepth::Contents,
+            CompareDepth::deep_if(args.deep),
             false,
-            (&*context.output.progress(), context.interrupt()?),
-            &mut |_, _| true,
+            (&*progress(), context.interrupt()?),
+            set_aside,
         )?
     } else {
         HealReport::default()
@@ -138,7 +147,7 @@ pub(super) fn run_with(
         // Nothing can be completed while a required replica is down.
         let is_judged = replicas::unreachable(&client).iter().all(|one| one.role != "required");
         rotation::record_incomplete(context, choice, |name| is_complete(name).filter(|_| is_judged));
-        sole_copies::settle(context, choice, (&client, &config))
+        unacknowledged::settle(context, choice, (&client, &config))
             .inspect(|text| context.output.warning(&format!("{text}; connect it")));
     }
     let replica = |state: &ReplicaState| match synced.iter().find(|one| one.name == state.name) {

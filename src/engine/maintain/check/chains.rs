@@ -8,6 +8,7 @@ use crate::maintain::check::CheckContext;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::{FindingCollector, NO_LOSS};
 use crate::maintain::check::segments::{PublishedSegments, SessionSegments};
+use crate::maintain::undelete;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::status::loss::LossEvidence;
@@ -46,7 +47,8 @@ pub(crate) fn check_snapshots(
             _ => {}
         }
     }
-    statuses.losses().iter().for_each(|loss| report_loss(&loss.evidence, findings));
+    let revivable = revivable(context, &statuses);
+    statuses.losses().iter().for_each(|loss| report_loss(&loss.evidence, &revivable, findings));
     report_forks(&statuses, findings);
     if statuses.has_no_records() && findings.counts.sessions == 0 && !published.described_packs.is_empty() {
         let message = "the repository has data, but no snapshot";
@@ -62,8 +64,28 @@ pub(crate) fn check_snapshots(
     Ok(statuses.snapshots(SnapshotStatus::Visible).cloned().collect())
 }
 
-fn report_loss(evidence: &LossEvidence, findings: &mut FindingCollector) {
+/// The snapshots that count as lost only because they are void: all their data is there.
+fn revivable(context: &CheckContext<'_>, statuses: &SnapshotStatuses) -> HashSet<SnapshotId> {
+    let is_lost = |id: SnapshotId| {
+        let mut evidence = statuses.unaccepted_losses().map(|loss| &loss.evidence);
+        evidence.any(|one| matches!(one, LossEvidence::Head { id: lost, .. } | LossEvidence::Returned { id: lost, .. } if *lost == id))
+    };
+    let (visibility, void) = (statuses.visibility(), statuses.snapshots(SnapshotStatus::Void));
+    let void = Vec::from_iter(void.filter(|one| visibility.is_collected(one) && is_lost(one.id)));
+    let whole = undelete::with_all_data(
+        context.repository.repository(),
+        (&void, &visibility.epoch),
+        context.interrupt,
+    );
+    // The rest of the check reports what cannot be read.
+    whole.into_iter().flatten().map(|one| one.id).collect()
+}
+
+fn report_loss(evidence: &LossEvidence, revivable: &HashSet<SnapshotId>, findings: &mut FindingCollector) {
     let remedy = match evidence {
+        LossEvidence::Head { id, .. } | LossEvidence::Returned { id, .. } if revivable.contains(id) => {
+            Remedy::Undelete { snapshots: vec![*id] }
+        }
         LossEvidence::Expected { id } => Remedy::accept(id.to_string()),
         LossEvidence::Protection { id } => Remedy::Release { snapshot: *id },
         _ => Remedy::accept(evidence.object()),

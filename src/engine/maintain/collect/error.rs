@@ -79,6 +79,10 @@ pub enum CollectError {
          when it is reachable, or remove it from the configuration if it is permanently lost"
     )]
     ReplicaUnreachable { replica: String },
+    #[error("cannot prune yet: {what}")]
+    Awaits { what: String, hint: &'static str },
+    #[error("cannot prune while replica {replica} has another history; run `lifeboat replica sync` first")]
+    ReplicaDiverged { replica: String },
     #[error("cannot prune: a replica timed out; run the command again")]
     ReplicaTimeout,
     #[error("cannot prune while too few replicas have {key}")]
@@ -181,6 +185,8 @@ impl CollectError {
             | CollectError::Seal(_) => ErrorKind::Failed,
             CollectError::OtherMachine { .. } => ErrorKind::Usage,
             CollectError::ReplicaUnreachable { .. }
+            | CollectError::Awaits { .. }
+            | CollectError::ReplicaDiverged { .. }
             | CollectError::ReplicaTimeout
             | CollectError::NoSnapshot => ErrorKind::Deferred,
             CollectError::RevokedSnapshots { .. } => ErrorKind::Waiting,

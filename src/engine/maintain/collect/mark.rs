@@ -11,8 +11,9 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
-use crate::base::monitor::{Interrupt, Monitor};
+use crate::base::monitor::{Interrupt, Monitor, NullMonitor};
 use crate::index::locations::{AtomicBitSet, LocatedRow, LocationTable};
 use crate::index::rows::ChunkLocation;
 use crate::index::run::BrokenRun;
@@ -344,6 +345,21 @@ pub(crate) fn mark(
     };
     marked.adjust_grouped_usage()?;
     Ok(marked)
+}
+
+/// The packs that `snapshots` need, without those that are `doomed`; `None` if some of their data is missing.
+pub(crate) fn needed_packs(
+    survey: &IndexAndPacks,
+    snapshots: &[Snapshot],
+    doomed: &HashSet<PackName>,
+    interrupt: &Interrupt,
+) -> Result<Option<HashSet<PackName>>, CollectError> {
+    let (condemned, revoked) = (&HashSet::new(), HashSet::new());
+    let options = MarkOptions { condemned, doomed, revoked, previous_result: None, newest_snapshots: None };
+    match mark(survey, snapshots, &options, &NullMonitor, interrupt) {
+        Err(error) if error.kind() == ErrorKind::Damage => Ok(None),
+        marked => Ok(Some(marked?.needed_packs.into_keys().collect())),
+    }
 }
 
 /// Packs whose copy of a chunk is kept only if there is no better one.

@@ -55,6 +55,19 @@ pub struct CollectContext<'a> {
     pub interrupt: &'a Interrupt,
     pub clock: &'a dyn Clock,
     pub machine: &'a str,
+    pub awaited: &'a AwaitedSnapshots,
+}
+
+/// What this machine knows about snapshots that lie outside the connected stores. A collection would not see them, and only
+/// a maintainer could then bring them in.
+#[derive(Clone, Debug)]
+pub enum AwaitedSnapshots {
+    None,
+    /// No collection starts. `hint` says how to end the wait.
+    Elsewhere {
+        what: String,
+        hint: &'static str,
+    },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -105,8 +118,10 @@ fn check_preconditions(context: CollectContext<'_>, options: CollectOptions) -> 
     context.repository.keyring().require_role(role, "pruning")?;
     // An older key cannot tell what the snapshots made since the last rotation need.
     context.repository.keyring().require_newest_keys()?;
-    replicas::require_all(context.repository.client())?;
-    Ok(())
+    if let AwaitedSnapshots::Elsewhere { what, hint } = context.awaited.clone() {
+        return Err(CollectError::Awaits { what, hint });
+    }
+    replicas::require_all(context.repository.client())
 }
 
 /// Runs the phases that the newest epoch record calls for, then removes obsolete records.
@@ -424,15 +439,12 @@ impl<'a> CollectRun<'a> {
         let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
         let write = |list| epoch_store::write_list(client, newest.next_number, list);
-        let (heads, (ledger, doomed)) = client.join(
-            || heads.write(client, newest.next_number),
+        let next = self.next_epoch(newest);
+        let (next, (ledger, doomed)) = client.join(
+            || heads.attach_to(client, next),
             || client.join(|| write(accepted.clone()), || write(doomed)),
         );
-        self.write_epoch(&Epoch {
-            heads: Some(heads?),
-            protected,
-            ..self.next_epoch(newest).doom(doomed?, ledger?)
-        })?;
+        self.write_epoch(&Epoch { protected, ..next?.doom(doomed?, ledger?) })?;
         Ok(true)
     }
 

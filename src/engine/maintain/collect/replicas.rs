@@ -20,7 +20,11 @@ use crate::store::kind::ObjectKind;
 pub fn require_all(client: &Client) -> Result<(), CollectError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
     replicas.replica_set().require_all();
-    match (client.list(epoch::PREFIX), client.unreachable_replicas()) {
+    let listed = client.list(epoch::PREFIX);
+    if let Some((member, _)) = replicas.replica_set().diverged_members().find(|(one, _)| one.is_required()) {
+        return Err(CollectError::ReplicaDiverged { replica: member.spec.name.clone() });
+    }
+    match (listed, client.unreachable_replicas()) {
         (Err(_), unreachable) if !unreachable.is_empty() => {
             Err(CollectError::ReplicaUnreachable { replica: unreachable.join(", ") })
         }

@@ -140,6 +140,29 @@ pub fn write(
     Ok(())
 }
 
+/// Gives `target` the rows that the segments of `source` have for `packs`, unless its own describe them.
+pub(crate) fn copy_rows(
+    source: &Repository,
+    target: &Repository,
+    packs: &HashSet<PackName>,
+) -> Result<(), CollectError> {
+    let undescribed = packs - &scan(target)?.packs;
+    for name in list_segments(source)?.into_iter().filter(|_| !undescribed.is_empty()) {
+        let (segment, publisher) = match read(source, &name) {
+            Ok(Some(VerifiedSegment { segment, publisher })) => (segment, publisher),
+            // `repair` finds its packs by their own directories.
+            Ok(None) | Err(CollectError::DamagedSegment { .. }) => continue,
+            Err(error) => return Err(error),
+        };
+        let mut wanted = SegmentMerge::default();
+        wanted.add(name, &segment.rows, &|pack| !undescribed.contains(pack));
+        if !wanted.rows.packs.is_empty() {
+            write(target, &mut wanted.rows, &publisher.signed, Vec::new())?;
+        }
+    }
+    Ok(())
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MergeStats {
     pub deleted: u64,

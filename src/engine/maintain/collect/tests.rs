@@ -7,4 +7,5 @@ mod replicas;
 mod simulation;
 mod stage;
 mod steps;
+mod stores;
 mod world;

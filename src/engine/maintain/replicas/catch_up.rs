@@ -12,12 +12,14 @@ use crate::base::role::Role;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::needs;
 use crate::pack::reader::pack_key;
+use crate::repo::config::Config;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::object_key;
 use crate::repo::status::permit::PrunePermit;
 use crate::repo::status::retained::ObjectNeed;
+use crate::repo::validity::standing::StoreHistory;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
@@ -49,7 +51,7 @@ pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Opti
     if mirror_only_keys.iter().any(|key| needs::may_be_needed(key))
         && repository.keyring().role() >= Role::Maintainer
     {
-        if let Err(error) = reconcile_mirrors(repository, &mirror_only_keys, interrupt) {
+        if let Err(error) = settle_mirror_only(repository, &mirror_only_keys, interrupt) {
             repository.monitor().warn(&format!(
                 "a mirror still has data that was pruned while it was offline: {}",
                 chain(&error)
@@ -148,7 +150,7 @@ fn sync_disks(client: &Client, is_selected: fn(&Replica) -> bool, interrupt: &In
 
 /// Of the `keys` that only mirrors have, copies those that snapshots need to the required replicas, which were down when
 /// they were written. Deletes those that were pruned while the mirror was offline.
-fn reconcile_mirrors(
+fn settle_mirror_only(
     repository: &Repository,
     keys: &BTreeSet<String>,
     interrupt: &Interrupt,
@@ -199,7 +201,8 @@ pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<ReplicaSetState>
     state(client)
 }
 
-fn flush_queues(client: &Client, interrupt: &Interrupt) {
+/// Waits for the writes in flight, and replays those that replicas have missed.
+pub fn flush_queues(client: &Client, interrupt: &Interrupt) {
     client.with_replicas_interruptible(|set| set.await_background_writes(SETTLE_TIMEOUT));
     client.with_replicas_interruptible(|set| set.exclude_unresponsive());
     drain_within(client, interrupt, Duration::ZERO, DRAIN_TIMEOUT);
@@ -207,10 +210,19 @@ fn flush_queues(client: &Client, interrupt: &Interrupt) {
 
 fn state(client: &Client) -> Option<ReplicaSetState> {
     let set = client.store().replicas()?.replica_set();
-    client.with_replicas(|set| set.count_under_replicated());
-    if set.state().thin_snapshots > 0 {
+    let count = || {
+        let keys = client.with_replicas(|set| set.list_under_replicated()).unwrap_or_default();
+        let undeleted = || {
+            let history = StoreHistory::read(client, &Config::load(client).ok()?.public).ok()?;
+            history.without_deleted(keys.clone(), client).ok()
+        };
+        if keys.is_empty() { 0 } else { undeleted().map_or(keys.len(), |undeleted| undeleted.len()) }
+    };
+    if count() > 0 {
         thread::sleep(COMMIT_GRACE);
-        client.with_replicas(|set| set.count_under_replicated());
+        set.record_under_replicated(count());
+    } else {
+        set.record_under_replicated(0);
     }
     Some(set.state())
 }

@@ -16,6 +16,7 @@ use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::store::client::Client;
 use crate::store::key::ObjectKey;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::compare::{CompareDepth, ReplicaComparison};
 
 /// Why an object could not be repaired.
@@ -114,6 +115,11 @@ fn spare_contents(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
     contents
 }
 
+/// Whether stores that were apart may each have their own valid object under `key`. The earliest replica's then counts.
+pub fn is_numbered_record(key: &str) -> bool {
+    [ObjectKind::Evidence, ObjectKind::Runbook].contains(&ObjectKind::of(key))
+}
+
 /// A verified copy of `key`.
 fn good_copy(
     client: &Client,
@@ -138,7 +144,7 @@ fn good_copy(
         // After racing writes, several copies may verify; the copy held by a majority won the race.
         Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
             Some(most) => most,
-            None if good.iter().all(|body| body == first) => first,
+            None if good.iter().all(|body| body == first) || is_numbered_record(key.as_str()) => first,
             None => {
                 return Err(HealFailure::Other("several valid copies differ, and none has a majority"));
             }

@@ -41,7 +41,11 @@ pub(crate) fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
 }
 
 /// Reads generation `number` into `public`, after checking that it continues the known ones.
-pub(super) fn extend(client: &Client, number: u32, public: &mut PublicParams) -> Result<(), ConfigError> {
+pub(in crate::repo) fn extend(
+    client: &Client,
+    number: u32,
+    public: &mut PublicParams,
+) -> Result<(), ConfigError> {
     let location = client.location();
     let damaged = |reason| ConfigError::Damaged { location: location.clone(), reason };
     let decode =

@@ -13,7 +13,7 @@ use crate::crypto::sealed;
 use crate::crypto::sign::{PublicKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::{Identity, Recipient};
 use crate::pack::padding::pad_with_trailer;
-use crate::repo::config::RepositoryId;
+use crate::repo::config::{PublicParams, RepositoryId};
 use crate::repo::keys::certificate::{Certificate, CertificateError, SignedCertificate};
 use crate::repo::keys::keyring::Keyring;
 
@@ -42,6 +42,24 @@ pub enum RecordError {
     Compress(#[from] CompressError),
     #[error(transparent)]
     Crypto(#[from] CryptoError),
+}
+
+/// What verifies the records of a repository: an open key, or only its config.
+pub trait RecordVerifier {
+    /// The root key, and the repository's id.
+    fn root(&self) -> (&PublicKey, RepositoryId);
+}
+
+impl RecordVerifier for Keyring {
+    fn root(&self) -> (&PublicKey, RepositoryId) {
+        (self.signer(), self.repository())
+    }
+}
+
+impl RecordVerifier for PublicParams {
+    fn root(&self) -> (&PublicKey, RepositoryId) {
+        (&self.signer, self.id)
+    }
 }
 
 /// Encodes `body` as two lines, signed with the host key of `keyring` for `context`.

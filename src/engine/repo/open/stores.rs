@@ -1,6 +1,7 @@
 //! Connects to the store of a repository, or to the set of its replicas. [`connect`] is the only way.
 //!
-//! A replica that is unresponsive, empty or holds a different repository is excluded, and the reason is recorded.
+//! A replica is excluded if it is unresponsive or empty, or holds another repository or another history of this one. The
+//! reason is recorded.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::base::time::Timestamp;
 use crate::repo::config::detect::{StoreContents, detect_contents};
 use crate::repo::config::{Config, ConfigError, config_key};
 use crate::repo::layout::CONFIG_KEY;
-use crate::repo::open::LocalPaths;
+use crate::repo::open::{LocalPaths, admission};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::location::{self, StoreLocation};
@@ -179,13 +180,17 @@ fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
 }
 
 /// Excludes replicas that do not respond or do not hold this repository. The named replicas may be empty.
-fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
+pub(crate) fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
     // Rotating disks have histories of their own, which must not mix on a replica.
     let identity = |body: &Bytes| {
         Config::decode(body, CONFIG_KEY).ok().map(|it| format!("{}{}", it.public.id, it.disk().suffix()))
     };
-    let identity_object =
-        IdentityObject { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, parse_id: identity };
+    let identity_object = IdentityObject {
+        key: config_key(),
+        max_bytes: limits::CONFIG_MAX_BYTES,
+        parse_id: identity,
+        judge: admission::judge,
+    };
     let (unverified, usual) =
         client.with_replicas(|set| set.handshake(&identity_object, may_be_empty)).unwrap_or_default();
     for member in unverified {

@@ -74,7 +74,7 @@ impl ChainLock {
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
         let unacknowledged = ChainHead::read_unacknowledged(&state_dir, &host);
         // The replicas that are left may be behind, so a head that they lack is not lost.
-        if client.is_in_fallback()
+        if client.is_below_quorum()
             && let Some(head) = unacknowledged
                 .clone()
                 .filter(|one| ids.contains(&one.id))

@@ -401,7 +401,7 @@ impl WriteSession {
         self.wait_for_sidecar();
         // The session ends only now: a void record that no session explains counts as a loss.
         // One that too few replicas have is not acknowledged, so nobody may miss it.
-        if stored.is_ok() && !self.client.is_in_fallback() {
+        if stored.is_ok() && !self.client.is_below_quorum() {
             self.end()
         } else {
             self.abandon()

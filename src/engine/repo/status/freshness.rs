@@ -68,7 +68,8 @@ pub fn stale_replicas(repository: &Repository) -> Vec<String> {
 
 /// Whether this machine has made a snapshot of `host`, and so can tell whether a store lacks it.
 pub fn has_head(repository: &Repository, host: &str) -> bool {
-    newest_heads(repository).0.iter().any(|(own, _)| *own == host_for_key(host))
+    let (acknowledged, unacknowledged) = newest_heads(repository);
+    acknowledged.iter().chain(&unacknowledged).any(|(own, _)| *own == host_for_key(host))
 }
 
 /// What this machine has recorded at each location of the repository.

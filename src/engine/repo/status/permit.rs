@@ -136,6 +136,7 @@ impl SnapshotStatuses {
                 ledger.insert(entry.id);
             } else {
                 heads.record_deleted(&entry.hash);
+                heads.record_discarded(&entry.id);
             }
         }
         (ledger, heads)
@@ -232,11 +233,11 @@ impl ReplicaPurgePermit {
         let is_garbage =
             |key: &str| garbage.contains(key) && permit.map_or(!is_data(key), |cleared| cleared.allows(key));
         let is_deletable = |key: &ObjectKey| is_elsewhere(key) || is_garbage(key.as_str());
-        let sole_copies = keys.iter().filter(|key| {
+        let only_here = keys.iter().filter(|key| {
             !is_deletable(key) && !sidecar::object_of(key).is_some_and(|object| is_deletable(&object))
         });
-        let sole_copies: Vec<String> = sole_copies.map(ObjectKey::to_string).collect();
-        if sole_copies.is_empty() { Ok(Self { keys }) } else { Err(sole_copies) }
+        let only_here: Vec<String> = only_here.map(ObjectKey::to_string).collect();
+        if only_here.is_empty() { Ok(Self { keys }) } else { Err(only_here) }
     }
 
     /// Deletes the objects that were checked from the `replica`, and returns their number.

@@ -21,7 +21,7 @@ pub(crate) struct ValidityRecords {
 }
 
 impl ValidityRecords {
-    pub(super) fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
+    pub(in crate::repo) fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
         let (decisions, records) =
             client.join(|| Decisions::read(client, keyring), || Self::read_gc_state(client, keyring));
         let (decisions, mut records) = (decisions?, records?);
@@ -47,7 +47,7 @@ impl ValidityRecords {
         protected.filter(|id| !decisions.is_forgotten(id)).chain(ledger.iter().copied()).collect()
     }
 
-    pub(super) fn status_of(&self, entry: &StoredSnapshot) -> SnapshotStatus {
+    pub(in crate::repo) fn status_of(&self, entry: &StoredSnapshot) -> SnapshotStatus {
         let visibility = &self.visibility;
         match &entry.snapshot {
             Ok(snapshot) if visibility.can_accept(snapshot) => SnapshotStatus::Revoked,
@@ -86,7 +86,7 @@ impl ValidityRecords {
         self.heads.as_ref().is_none_or(|heads| {
             // The number alone proves little: another machine with the host's name may have a higher one.
             let would_be_named = heads.deletions_from().is_some_and(|from| from <= epoch);
-            let is_named = heads.has_deleted(hash) || heads.saw_unreadable(id);
+            let is_named = heads.has_deleted(hash) || heads.has_discarded(id) || heads.saw_unreadable(id);
             heads.covers(host, id, sequence, epoch) && (is_named || !would_be_named)
         })
     }

@@ -1,4 +1,4 @@
-//! Writes the epoch record with which a recovery reverts what a prune has discarded.
+//! Writes the epoch record with which a recovery or `undelete` reverts what a prune has discarded.
 //!
 //! This is the only way to make a void snapshot valid again; the caller must have recovered all of its data. Packs that
 //! were being deleted are condemned again, so that the next prune re-examines them.
@@ -12,7 +12,7 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::validity::epoch::Epoch;
-use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::epoch_store::{self, EpochError, NewestEpoch};
 use crate::repo::validity::heads::HeadsList;
 use crate::store::client::Client;
 
@@ -47,10 +47,19 @@ pub(crate) fn write(
     if amendment.is_empty() {
         return Ok(());
     }
-    let newest = epoch_store::newest_decided(client, keyring)?;
+    write_after(&epoch_store::newest_decided(client, keyring)?, (client, keyring), amendment, now)
+}
+
+/// Like [`write`], but fails if `newest` is no longer the newest record.
+pub(crate) fn write_after(
+    newest: &NewestEpoch,
+    (client, keyring): (&Client, &Keyring),
+    amendment: &EpochAmendment,
+    now: Timestamp,
+) -> Result<(), EpochError> {
     let (previous, number) = (&newest.epoch, newest.next_number);
     // Keep the previous record's host, which determines the machine that may prune.
-    let mut epoch = epoch_store::successor(&newest, &previous.host, now);
+    let mut epoch = epoch_store::successor(newest, &previous.host, now);
     epoch.closing.retain(|key| !amendment.reinstated_keys.contains(key));
     epoch.revoked.retain(|key| !amendment.reinstated_keys.contains(key));
     let mut heads = HeadsList::read(client, previous)?.unwrap_or_else(|| HeadsList::begin(previous));
@@ -58,7 +67,7 @@ pub(crate) fn write(
     for snapshot in &amendment.snapshots {
         heads.record_sequence(&host_for_key(&snapshot.host), snapshot.sequence);
     }
-    epoch.heads = Some(heads.write(client, number)?);
+    epoch = heads.attach_to(client, epoch)?;
     if !amendment.snapshots.is_empty() {
         let ledger = epoch_store::read_ledger(client, previous)?;
         let ledger_ids = ledger.into_iter().chain(amendment.snapshots.iter().map(|one| one.id));

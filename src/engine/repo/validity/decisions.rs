@@ -64,7 +64,7 @@ pub struct Decision {
     /// The names of the undo decisions that a forget knew of, and overrides.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<SnapshotId>,
-    /// True for an undo of protections. It explains their absence, so it stays as long as its snapshots.
+    /// True for an undo of protections. It explains their absence.
     #[serde(default, rename = "release", skip_serializing_if = "std::ops::Not::not")]
     pub is_release: bool,
     /// True for a forget of snapshots from which files were removed. It stays until a prune has deleted their bytes.
@@ -230,12 +230,10 @@ impl Decisions {
     }
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
-    /// until the decisions that it cancels are gone.
+    /// as long as its snapshots, because a disk that is away may have what it cancels, and until it cancels nothing here.
     pub(crate) fn obsolete(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
         let is_obsolete = |one: &&Decision| match one.kind {
-            DecisionKind::Undo if one.is_release && one.snapshots.iter().any(|id| stored.contains(id)) => {
-                false
-            }
+            DecisionKind::Undo if one.snapshots.iter().any(|id| stored.contains(id)) => false,
             DecisionKind::Undo => self.all.iter().all(|other| one.cancels(other).next().is_none()),
             _ => {
                 !one.snapshots.iter().any(|id| stored.contains(id) && !self.undone.contains(&(one.name, *id)))
@@ -416,6 +414,7 @@ mod tests {
         }
         let again = decision(103, about(DecisionKind::Forget, &[1], None));
         assert!(Decisions::of(vec![again]).obsolete(&HashSet::from([id(1)])).is_empty());
-        assert_eq!(Decisions::of(vec![undo]).obsolete(&HashSet::from([id(1)])).len(), 1);
+        assert!(Decisions::of(vec![undo.clone()]).obsolete(&HashSet::from([id(1)])).is_empty());
+        assert_eq!(Decisions::of(vec![undo]).obsolete(&HashSet::new()).len(), 1);
     }
 }

@@ -32,6 +32,9 @@ pub struct Epoch {
     pub number: u64,
     /// Random, so that no two maintainers ever write the same record.
     pub nonce: String,
+    /// The hashes of the records that this one follows, as far as the heads list does not name them yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub previous: Vec<ObjectHash>,
     /// The machine that wrote this record. If the store lacks exclusive create, only that machine may prune.
     pub host: String,
     /// When the record was written; informational only.
@@ -91,7 +94,14 @@ impl Epoch {
 
     /// The next record, with the same contents.
     pub(crate) fn successor(&self, number: u64, nonce: String, host: &str, time: Timestamp) -> Self {
-        Self { schema: SCHEMA.into(), number, nonce, host: host.to_owned(), time, ..self.clone() }
+        let previous = self.previous.iter().copied().chain(self.hash()).collect();
+        Self { schema: SCHEMA.into(), number, nonce, previous, host: host.to_owned(), time, ..self.clone() }
+    }
+
+    /// The hash by which later records name this one; `None` before the first record. It covers only the nonce, which is
+    /// signed and unique, so it does not depend on the fields that a release knows.
+    pub(crate) fn hash(&self) -> Option<ObjectHash> {
+        (self.number > 0).then(|| ObjectHash(*blake3::hash(self.nonce.as_bytes()).as_bytes()))
     }
 
     pub(crate) fn condemn(self, list: ListName) -> Self {

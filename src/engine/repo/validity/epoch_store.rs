@@ -21,7 +21,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::objects::record::{self, RecordError};
+use crate::repo::objects::record::{self, RecordError, RecordVerifier};
 use crate::repo::objects::spare;
 use crate::repo::validity::epoch::{Epoch, ListName, NUMBER_MAX, PREFIX, parse_record_key, record_key};
 use crate::store::ObjectMeta;
@@ -36,7 +36,7 @@ const SIGN_CONTEXT: &str = "epoch";
 /// Magic bytes at the start of a list; the last byte is the version.
 const LIST_MAGIC: &[u8; 8] = b"LBLIST\0\x01";
 /// Number of old records kept as an audit trail.
-const RECORDS_KEPT: u64 = 32;
+pub(super) const RECORDS_KEPT: u64 = 32;
 /// Maximum read attempts while a collector keeps changing the records.
 const ATTEMPTS_MAX: u32 = 16;
 
@@ -101,9 +101,17 @@ pub fn newest(client: &Client, keyring: &Keyring) -> Result<NewestEpoch, EpochEr
 
 /// Like [`newest`], but skips damaged records. Only for commands that must work despite them.
 pub fn newest_intact(client: &Client, keyring: &Keyring) -> Result<Epoch, EpochError> {
-    let mut limit = u64::MAX;
+    intact_below(client, keyring, u64::MAX)
+}
+
+/// The newest intact record whose number is less than `limit`.
+pub(super) fn intact_below(
+    client: &Client,
+    verifier: &dyn RecordVerifier,
+    mut limit: u64,
+) -> Result<Epoch, EpochError> {
     loop {
-        match newest_below(client, keyring, limit) {
+        match newest_below(client, verifier, limit) {
             Err(EpochError::Damaged { key, .. }) => limit = parse_record_key(&key).unwrap_or(0),
             newest => return Ok(newest?.epoch),
         }
@@ -129,7 +137,11 @@ pub(crate) fn is_undecided(client: &Client, epoch: &Epoch) -> bool {
     ObjectKey::new(record_key(epoch.number)).is_ok_and(|key| client.is_undecided(&key))
 }
 
-fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<NewestEpoch, EpochError> {
+fn newest_below(
+    client: &Client,
+    verifier: &dyn RecordVerifier,
+    limit: u64,
+) -> Result<NewestEpoch, EpochError> {
     'anew: for _ in 0..ATTEMPTS_MAX {
         let listed = client.list(PREFIX).map_err(EpochError::Store)?;
         let mut numbers: Vec<u64> = listed.iter().filter_map(number_of).collect();
@@ -141,7 +153,7 @@ fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest
             NewestEpoch { next_number: free_number.unwrap_or(NUMBER_MAX), epoch }
         };
         for number in numbers.into_iter().rev().filter(|number| *number < limit) {
-            match read_record(client, keyring, number) {
+            match read_record(client, verifier, number) {
                 Ok(Some(epoch)) => return Ok(with_next_number(epoch)),
                 // A record signed by a writer is ignored, and does not hide a valid one.
                 Ok(None) => {}
@@ -173,8 +185,12 @@ pub(crate) fn time_of(client: &Client, keyring: &Keyring, number: u64) -> Option
     Some(read_record(client, keyring, number).ok()??.time)
 }
 
-fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option<Epoch>, EpochError> {
-    let decode = |body: &Bytes| Ok(decode_record(keyring, number, body)?.map(|epoch| (epoch, body.clone())));
+pub(super) fn read_record(
+    client: &Client,
+    verifier: &dyn RecordVerifier,
+    number: u64,
+) -> Result<Option<Epoch>, EpochError> {
+    let decode = |body: &Bytes| Ok(decode_record(verifier, number, body)?.map(|epoch| (epoch, body.clone())));
     let get = || read(client, record_key(number), limits::RECORD_MAX_BYTES, decode);
     let mut found = get()?;
     if let Some((_, body)) = found.as_ref().filter(|(epoch, _)| is_undecided(client, epoch)) {
@@ -186,9 +202,10 @@ fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option
 }
 
 /// Decodes record `number`; `None` if it was not signed by a maintainer.
-fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<Epoch>, String> {
-    let (epoch, certificate) =
-        record::decode::<Epoch>(keyring, SIGN_CONTEXT, body).map_err(|error| error.to_string())?;
+fn decode_record(verifier: &dyn RecordVerifier, number: u64, body: &[u8]) -> Result<Option<Epoch>, String> {
+    let (root, repository) = verifier.root();
+    let (epoch, certificate) = record::decode_for::<Epoch>(root, repository, SIGN_CONTEXT, body)
+        .map_err(|error| error.to_string())?;
     if epoch.number != number {
         return Err(format!("it is record {}", epoch.number));
     }

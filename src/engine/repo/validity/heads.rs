@@ -1,5 +1,6 @@
 //! The heads list: the highest sequence number that prunes have seen for each host, and the records that recent prunes
-//! deleted.
+//! deleted. For a store that returns after years, it also keeps every earlier epoch record's hash and every deleted
+//! snapshot's id. They are in this list because every release copies the entries that it does not know.
 //!
 //! After a prune, a snapshot that it deleted looks like one that was lost before it: both are missing and void.
 //! `repo::status` tells them apart by this list. Some writers update only the hosts' entries and copy the others
@@ -8,7 +9,7 @@
 use std::collections::HashMap;
 
 use crate::base::ids::{ObjectHash, SnapshotId};
-use crate::repo::validity::epoch::{Epoch, ListName};
+use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 
@@ -40,6 +41,14 @@ fn hash(name: &str) -> [u8; 8] {
 
 fn deleted_name(record: &ObjectHash) -> String {
     format!("deleted {record}")
+}
+
+fn ancestor_name(record: &ObjectHash) -> String {
+    format!("ancestor {record}")
+}
+
+fn discarded_name(id: &SnapshotId) -> String {
+    format!("discarded {id}")
 }
 
 impl HeadsList {
@@ -121,11 +130,39 @@ impl HeadsList {
         self.record_sequence(&deleted_name(record), DELETED_BIT | self.settled);
     }
 
-    /// Stores the list for the record `number`.
-    pub(crate) fn write(&self, client: &Client, number: u64) -> Result<ListName, EpochError> {
+    /// Records for ever that the snapshot `id` was deleted on purpose.
+    pub(in crate::repo) fn record_discarded(&mut self, id: &SnapshotId) {
+        self.record_sequence(&discarded_name(id), 0);
+    }
+
+    pub(in crate::repo) fn has_discarded(&self, id: &SnapshotId) -> bool {
+        self.entry(&discarded_name(id)).is_some()
+    }
+
+    /// Whether the epoch record with this hash precedes the one that names this list.
+    pub(in crate::repo) fn has_ancestor(&self, record: &ObjectHash) -> bool {
+        self.entry(&ancestor_name(record)).is_some()
+    }
+
+    /// The list of a record that follows two histories, and sets `settled`.
+    pub(in crate::repo) fn unite(mut self, other: Self, settled: u64) -> Self {
+        let from = [&self, &other].map(|list| list.deletions_from().unwrap_or(list.settled));
+        for (name, value) in other.entries {
+            self.entries.entry(name).and_modify(|own| *own = value.max(*own)).or_insert(value);
+        }
+        self.entries.extend([(hash(DELETIONS_FROM), from[0].max(from[1])), (hash(DELETIONS_UNTIL), settled)]);
+        Self { settled, ..self }
+    }
+
+    /// Stores the list with the ancestors of the unwritten record `epoch`, and returns that record with the list.
+    pub(crate) fn attach_to(mut self, client: &Client, mut epoch: Epoch) -> Result<Epoch, EpochError> {
+        epoch.previous.iter().for_each(|record| self.record_sequence(&ancestor_name(record), 0));
+        // The direct predecessor stays, so that a store that has missed one record is judged without the list.
+        epoch.previous = Vec::from_iter(epoch.previous.pop());
         let entry = |(name, value): (&[u8; 8], &u64)| {
             (u128::from(u64::from_be_bytes(*name)) << 64 | u128::from(*value)).to_be_bytes()
         };
-        epoch_store::write_list(client, number, self.entries.iter().map(entry).collect())
+        let heads = epoch_store::write_list(client, epoch.number, self.entries.iter().map(entry).collect())?;
+        Ok(Epoch { heads: Some(heads), ..epoch })
     }
 }

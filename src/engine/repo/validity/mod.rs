@@ -5,4 +5,6 @@ pub mod decisions;
 pub mod epoch;
 pub mod epoch_store;
 pub(crate) mod heads;
+pub(crate) mod merge;
+pub mod standing;
 pub mod visible;

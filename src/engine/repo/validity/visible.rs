@@ -2,8 +2,8 @@
 //!
 //! A snapshot is *void* if its signing key had been removed, or if a garbage collection invalidated its backup, which
 //! was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All others are
-//! visible. A snapshot voided by a collection stays void if a copy of it reappears: only a recovery that has brought
-//! back its data can `amend` that.
+//! visible. A snapshot voided by a collection stays void if a copy of it reappears: only `undelete` and a recovery
+//! `amend` that, once they have found all its data.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -96,6 +96,11 @@ impl Visibility {
     /// Whether `snapshot` is void only because its key was revoked, so the user can still accept it.
     pub fn can_accept(&self, snapshot: &Snapshot) -> bool {
         self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
+    }
+
+    /// Whether `snapshot` is void only because of a collection, so that it can be undeleted if its data is left.
+    pub fn is_collected(&self, snapshot: &Snapshot) -> bool {
+        self.is_void(&snapshot.id, snapshot.epoch) && !self.is_revoked(snapshot)
     }
 
     /// Whether a garbage collection has invalidated the backup `id`, which began at the epoch `number`.

@@ -156,7 +156,8 @@ impl ReplicaSet {
 
     /// Like [`Self::collect_listings`], but lists only the selected replicas.
     pub(super) async fn collect_listings_from(&self, prefix: &str, selected: &[bool]) -> ReplicaListings {
-        let responses = self.list_selected(prefix, selected, usize::MAX).await;
+        let patience = (self.required_members().count(), self.options.timeouts.read_timeout * 4);
+        let responses = self.list_selected(prefix, selected, patience).await;
         let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
             answer.unwrap_or_else(|| Err(member.excluded_error()))
         };
@@ -177,14 +178,18 @@ impl ReplicaSet {
         ReplicaListings { listings, holders, empty_count, unreachable_count }
     }
 
-    /// Counts snapshots held by fewer required replicas than the write quorum.
-    pub(crate) async fn count_under_replicated(&self) {
-        let inventory = self.collect_listings(ObjectKind::Snapshot.prefix()).await;
-        let is_under_replicated = |holders: &&Vec<(usize, u64)>| {
+    /// The snapshots that are held by fewer required replicas than the write quorum.
+    pub(crate) async fn list_under_replicated(&self) -> Vec<ObjectKey> {
+        let mut holders = self.collect_listings(ObjectKind::Snapshot.prefix()).await.holders;
+        holders.retain(|_, holders| {
             holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.write_quorum()
-        };
-        let count = inventory.holders.values().filter(is_under_replicated).count() as u64;
-        self.under_replicated_snapshots.store(count, Ordering::Relaxed);
+        });
+        holders.into_keys().collect()
+    }
+
+    /// Records how many of them were not deleted on purpose.
+    pub(crate) fn record_under_replicated(&self, count: usize) {
+        self.under_replicated_snapshots.store(count as u64, Ordering::Relaxed);
     }
 
     /// Compares listings and sizes, and the BLAKE3 hashes of the copies that `depth` includes.

@@ -1,4 +1,4 @@
-//! Finds out which replicas to use: those that respond and contain the same repository.
+//! Finds out which replicas to use: those that respond, and contain the same repository with the same history.
 //!
 //! An unmounted disk leaves an empty directory, and the first write may recreate a lost bucket: neither
 //! counts as a new replica. A replica that returns an error is excluded for the whole run, so nothing waits
@@ -6,18 +6,21 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
+use crate::store::Store;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
-use crate::store::replicas::replica::{Replica, is_definite_response};
+use crate::store::replicas::replica::{DivergedStore, Replica, is_definite_response};
 use crate::store::scheme::Scheme;
 
 /// How long to wait for the other replicas after the first has responded.
@@ -32,6 +35,26 @@ pub(crate) struct IdentityObject {
     pub max_bytes: u64,
     /// The repository that a copy belongs to; `None` if it is damaged.
     pub parse_id: fn(&Bytes) -> Option<String>,
+    /// Given an intact copy, says which stores may be used together. It may block.
+    pub judge: fn(&Bytes, &[Applicant]) -> Vec<Admission>,
+}
+
+/// A store whose history is compared with those before it.
+pub(crate) struct Applicant {
+    pub store: Arc<dyn Store>,
+    /// True for one of several required replicas.
+    pub is_voter: bool,
+    /// How long its requests may take.
+    pub timeout: Duration,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Admitted,
+    /// It has another history. These snapshots of it are unknown to the others.
+    Diverged(Vec<ObjectKey>),
+    /// Its history cannot be read, for this reason.
+    Unknown(String),
 }
 
 impl ReplicaSet {
@@ -79,7 +102,9 @@ impl ReplicaSet {
             member.is_required() && id.as_ref() == Some(&majority_id)
         };
         let is_outage = !self.members.iter().zip(&repository_ids).any(has_repository);
-        let mut unverified = Vec::new();
+        let is_usual = |body: &&Bytes| (identity_object.parse_id)(body).as_ref() == Some(&majority_id);
+        let identity = responses.iter().flatten().flatten().find(is_usual).cloned().unwrap_or_default();
+        let (mut unverified, mut late) = (Vec::new(), Vec::new());
         for ((member, response), id) in self.members.iter().zip(responses).zip(repository_ids) {
             match (response, id) {
                 // A damaged copy is repaired by its reader.
@@ -97,21 +122,67 @@ impl ReplicaSet {
                     if let Some(store) = member.store() {
                         member.exclude("it has not responded yet".into());
                         member.is_awaited.store(true, Ordering::SeqCst);
-                        tokio::spawn(readmit_on_response(
-                            Arc::clone(self),
-                            Arc::clone(member),
-                            store,
-                            identity_object.clone(),
-                            majority_id.clone(),
-                        ));
+                        late.push((Arc::clone(member), store));
                     }
                 }
             }
         }
+        self.admit(identity_object, &identity, None).await;
         if is_outage {
-            self.drop_deletions_of_stranded_mirrors();
+            self.drop_deletions_of_lagging_mirrors();
+        }
+        for (member, store) in late {
+            let (set, object) = (Arc::clone(self), identity_object.clone());
+            tokio::spawn(readmit_on_response(set, member, store, object, identity.clone()));
         }
         (unverified, Some(majority_id))
+    }
+
+    /// Leaves out the replicas that may not be used with the others, and then includes `newcomer` unless it is one of them.
+    async fn admit(
+        &self,
+        object: &IdentityObject,
+        identity: &Bytes,
+        newcomer: Option<(&Replica, Arc<dyn Store>)>,
+    ) {
+        let _one_at_a_time = self.admission.lock().await;
+        let store_of = |member: &Replica| match &newcomer {
+            Some((late, store)) if late.spec.name == member.spec.name => Some(Arc::clone(store)),
+            _ => member.store(),
+        };
+        let mut members = Vec::from_iter(self.members.iter().filter_map(|one| Some((one, store_of(one)?))));
+        members.sort_by_key(|(member, _)| !member.is_required());
+        let (timeouts, has_vote) = (self.options.timeouts, self.required_members().count() > 1);
+        let timeout = if self.options.awaits_all { timeouts.read_timeout * 4 } else { timeouts.read_timeout };
+        let applicants = Vec::from_iter(members.iter().map(|(member, store)| Applicant {
+            store: Arc::clone(store),
+            is_voter: has_vote && member.is_required(),
+            // Nothing can be written without a sole required replica, however slow it is.
+            timeout: if member.is_required() && !has_vote { timeouts.list_timeout } else { timeout },
+        }));
+        let verdicts = if applicants.len() > 1 {
+            let (judge, identity, (sender, receiver)) = (object.judge, identity.clone(), oneshot::channel());
+            // Not a task of the runtime, whose shutdown would wait for it.
+            let _ = thread::Builder::new().spawn(move || drop(sender.send(judge(&identity, &applicants))));
+            let unknown = Admission::Unknown("its history could not be compared".into());
+            receiver.await.unwrap_or_else(|_| vec![unknown; members.len()])
+        } else {
+            vec![Admission::Admitted]
+        };
+        let mut admitted = Vec::new();
+        for ((member, store), verdict) in members.into_iter().zip(verdicts) {
+            match verdict {
+                Admission::Admitted => admitted.push((member, store)),
+                Admission::Diverged(snapshots) => member.leave_out(DivergedStore { store, snapshots }),
+                Admission::Unknown(why) => member.exclude(why),
+            }
+        }
+        let is_newcomer =
+            |member: &Replica| newcomer.as_ref().is_some_and(|(late, _)| late.spec.name == member.spec.name);
+        admitted
+            .into_iter()
+            .filter(|(member, _)| is_newcomer(member))
+            .for_each(|(member, store)| member.include(store));
     }
 
     /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it. A listing would
@@ -130,7 +201,7 @@ impl ReplicaSet {
     }
 
     /// How many required replicas are not excluded.
-    fn count_available(&self) -> usize {
+    pub(super) fn count_available(&self) -> usize {
         self.required_members().filter(|member| member.store().is_some()).count()
     }
 
@@ -138,6 +209,13 @@ impl ReplicaSet {
     pub(super) async fn await_replicas(&self, count: usize) {
         let is_awaited = |member: &Arc<Replica>| member.is_awaited.load(Ordering::SeqCst);
         while self.count_available() < count && self.required_members().any(is_awaited) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// Waits until every slow replica has been admitted or excluded.
+    pub(super) async fn await_all_replicas(&self) {
+        while self.members.iter().any(|member| member.is_awaited.load(Ordering::SeqCst)) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -152,28 +230,23 @@ fn timeout_message(timeout: Duration) -> String {
     format!("it did not respond within {} s", timeout.as_secs())
 }
 
-/// Readmits a slow replica once it has shown that it holds the repository `expected_id`, and is no outdated mirror.
+/// Readmits a slow replica once it has shown that it holds the repository of `identity`, with the same history.
 async fn readmit_on_response(
     set: Arc<ReplicaSet>,
     member: Arc<Replica>,
-    store: Arc<dyn crate::store::Store>,
+    store: Arc<dyn Store>,
     identity_object: IdentityObject,
-    expected_id: String,
+    identity: Bytes,
 ) {
     let timeout = member.read_timeout(0);
     let response =
         tokio::time::timeout(timeout, store.get_bounded(&identity_object.key, identity_object.max_bytes))
             .await;
     match response {
-        Ok(Ok(body)) if (identity_object.parse_id)(&body) != Some(expected_id) => {
+        Ok(Ok(body)) if (identity_object.parse_id)(&body) != (identity_object.parse_id)(&identity) => {
             member.exclude("it contains another repository".into());
         }
-        Ok(Ok(_)) if member.is_required() => member.include(store),
-        Ok(Ok(_)) => match set.suspect_snapshots(&member, Arc::clone(&store)).await {
-            Ok(keys) if keys.is_empty() => member.include(store),
-            Ok(_) => member.exclude("it may have snapshots of an outage; run `lifeboat replica sync`".into()),
-            Err(error) => member.exclude(chain(&error)),
-        },
+        Ok(Ok(_)) => set.admit(&identity_object, &identity, Some((&member, store))).await,
         Ok(Err(error)) => member.exclude(chain(&error)),
         Err(_) => member.exclude(timeout_message(timeout)),
     }

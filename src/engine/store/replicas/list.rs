@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::store::key::{ObjectKey, check_prefix};
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::replica::{ListResult, Replica};
@@ -18,8 +19,9 @@ use crate::store::replicas::replica::{ListResult, Replica};
 const GRACE_MIN: Duration = Duration::from_secs(1);
 
 impl ReplicaSet {
-    /// From now on, a listing fails unless every required replica responds. A quorum only sees every
-    /// acknowledged object as long as no replica has been replaced or rolled back.
+    /// From now on, a listing fails unless every required replica with this history responds. A quorum only sees every
+    /// acknowledged object as long as no replica has been replaced or rolled back. A mirror that does not list its
+    /// snapshots is excluded.
     pub(crate) fn require_all(&self) {
         self.requires_all.store(true, Ordering::Relaxed);
     }
@@ -36,7 +38,7 @@ impl ReplicaSet {
 
     /// Every object held by a write quorum of the required replicas. A backup that has no quorum may rely on any object.
     pub(crate) async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        if self.is_in_fallback() {
+        if self.is_below_quorum() {
             return self.list_union(prefix).await;
         }
         Ok(self
@@ -54,9 +56,8 @@ impl ReplicaSet {
 
     /// The keys that any replica holds, even if they are queued for deletion; `None` unless all respond.
     pub(crate) async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
-        let responses = self
-            .list_selected(prefix, &vec![true; self.members.len()], self.required_members().count())
-            .await;
+        let patience = (self.required_members().count(), self.options.timeouts.read_timeout);
+        let responses = self.list_selected(prefix, &vec![true; self.members.len()], patience).await;
         let listings: Vec<_> = responses.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
     }
@@ -68,8 +69,14 @@ impl ReplicaSet {
         min_responses: usize,
     ) -> Result<Vec<Option<ListResult>>, StoreError> {
         check_prefix(prefix)?;
+        let requires_all = self.requires_all.load(Ordering::Relaxed);
         let mandatory_count =
-            if self.requires_all.load(Ordering::Relaxed) { self.required_members().count() } else { 0 };
+            self.required_members().filter(|one| requires_all && one.diverged().is_none()).count();
+        // The listing may become a ledger, which voids the snapshots that it has missed wherever it arrives.
+        let is_for_ledger = requires_all && prefix == ObjectKind::Snapshot.prefix();
+        if is_for_ledger {
+            self.await_all_replicas().await;
+        }
         let min_responses = min_responses.max(mandatory_count);
         self.await_replicas(mandatory_count).await;
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
@@ -84,7 +91,15 @@ impl ReplicaSet {
         if selected_required < min_responses {
             selected.fill(true);
         }
-        let mut responses = self.list_selected(prefix, &selected, min_responses).await;
+        let grace = if is_for_ledger { self.options.timeouts.read_timeout } else { GRACE_MIN };
+        let mut responses = self.list_selected(prefix, &selected, (min_responses, grace)).await;
+        for (member, response) in self.members.iter().zip(&responses) {
+            if is_for_ledger && !member.is_required() && !matches!(response, Some(Ok(_))) {
+                member.exclude(
+                    member.last_error().unwrap_or_else(|| "it did not list its snapshots in time".into()),
+                );
+            }
+        }
         if responses.iter().flatten().all(Result::is_err) {
             let failure = responses.iter_mut().find_map(|answer| answer.take()?.err());
             return Err(failure.unwrap_or_else(|| self.members[0].excluded_error()));
@@ -98,12 +113,12 @@ impl ReplicaSet {
         Ok(responses)
     }
 
-    /// Lists the selected replicas. Once `min_responses` required replicas respond, the rest get a grace period.
+    /// Lists the selected replicas. Once `min_responses` required replicas respond, the rest get at least `grace`.
     pub(super) async fn list_selected(
         &self,
         prefix: &str,
         selected: &[bool],
-        min_responses: usize,
+        (min_responses, grace): (usize, Duration),
     ) -> Vec<Option<ListResult>> {
         let mut listings = JoinSet::new();
         for (index, member) in self.members.iter().enumerate().filter(|(at, _)| selected[*at]) {
@@ -111,7 +126,7 @@ impl ReplicaSet {
             listings.spawn(async move { (index, member.list(&prefix).await) });
         }
         let mut responses: Vec<Option<ListResult>> = self.members.iter().map(|_| None).collect();
-        gather(listings, GRACE_MIN, |at, answer| {
+        gather(listings, grace, |at, answer| {
             responses[at] = Some(answer);
             self.count_responses(&responses) >= min_responses
         })

@@ -26,8 +26,8 @@
 //! *incomplete*, and an incomplete set deletes nothing but sessions and keys: `prune` never works from
 //! incomplete information.
 //!
-//! A backup goes on below the write quorum, and then fails; see `fallback`. A mirror that is behind then keeps
-//! its older state; see `stranded`.
+//! A backup goes on below the write quorum, and then fails; see `outage`. A replica that has another history
+//! than the others is left out; see `handshake`.
 //!
 //! A delete is acknowledged by Q replicas. This host then no longer sees the object, but a replica that
 //! missed the delete may still show it to other hosts until its queue is drained.
@@ -39,11 +39,10 @@ pub(crate) mod breaker;
 mod catch_up;
 pub mod compare;
 mod disk_sync;
-mod fallback;
 mod gather;
 pub(crate) mod handshake;
 mod list;
-pub mod outdated;
+mod outage;
 mod pieces;
 mod policy;
 mod queue;
@@ -54,7 +53,6 @@ mod replica;
 pub mod spec;
 mod speed;
 pub mod status;
-mod stranded;
 mod vote;
 mod write;
 
@@ -73,8 +71,8 @@ use crate::store::key::ObjectKey;
 use crate::store::random::mix;
 pub use crate::store::replicas::catch_up::{DEEP_SYNC_HINT, SpareRules, SyncContext, SyncStats};
 use crate::store::replicas::queue::{MissedOperation, ReplicaQueue};
-pub use crate::store::replicas::replica::Replica;
 pub(crate) use crate::store::replicas::replica::is_definite_response;
+pub use crate::store::replicas::replica::{DivergedStore, Replica};
 use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec, majority};
 use crate::store::sidecar;
 use crate::store::ssh::address::SshAddress;
@@ -109,7 +107,9 @@ pub struct ReplicaSet {
     /// Number of failed verifications per key.
     failed_verifications: Mutex<HashMap<ObjectKey, usize>>,
     is_incomplete: AtomicBool,
-    fallback: fallback::QuorumFallback,
+    outage: outage::OutageState,
+    /// Held while the histories of the replicas are compared.
+    admission: tokio::sync::Mutex<()>,
     /// See [`ReplicaSet::require_all`].
     requires_all: AtomicBool,
     /// Contested keys whose last read found a body, but none that is chosen.
@@ -158,7 +158,8 @@ impl ReplicatedStore {
             piece_permits,
             failed_verifications: Mutex::default(),
             is_incomplete: AtomicBool::new(false),
-            fallback: fallback::QuorumFallback::default(),
+            outage: outage::OutageState::default(),
+            admission: tokio::sync::Mutex::default(),
             requires_all: AtomicBool::new(false),
             undecided_keys: Mutex::default(),
             under_replicated_snapshots: AtomicU64::new(0),
@@ -175,6 +176,16 @@ impl ReplicaSet {
     /// The replicas, in the configured order.
     pub fn members(&self) -> &[Arc<Replica>] {
         &self.members
+    }
+
+    /// The replicas that are left out because of their history.
+    pub fn diverged_members(&self) -> impl Iterator<Item = (&Replica, &DivergedStore)> {
+        self.members.iter().filter_map(|member| Some((&**member, member.diverged()?)))
+    }
+
+    /// Whether enough required replicas are in use for a write to succeed.
+    pub fn has_quorum(&self) -> bool {
+        self.count_available() >= self.write_quorum()
     }
 
     fn required_members(&self) -> impl Iterator<Item = &Arc<Replica>> {

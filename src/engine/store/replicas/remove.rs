@@ -11,10 +11,11 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::queue::MissedOperation;
 
-/// Minimum wait for the remaining replicas once a quorum has acknowledged the deletion.
+/// Minimum wait for a failing replica once a quorum has acknowledged the deletion.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// Whether no snapshot depends on `key`, whatever the replicas that do not respond may hold.
@@ -24,10 +25,9 @@ pub(super) fn is_always_safe_to_delete(key: &ObjectKey) -> bool {
 
 impl ReplicaSet {
     pub(super) async fn delete_everywhere(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        let is_slot = key.kind() == ObjectKind::Slot;
         if self.is_incomplete() && !is_always_safe_to_delete(key) {
-            let why =
-                "too few replicas responded, so the deletion may be based on outdated information".to_owned();
+            let why = "too few replicas responded, so the deletion may be based on incomplete information"
+                .to_owned();
             return Err(self.quorum_error(key, "delete", why));
         }
         let mut failures: Vec<(usize, StoreError)> = Vec::new();
@@ -43,9 +43,11 @@ impl ReplicaSet {
                 failures.push((index, member.excluded_error()));
             }
         }
-        // Wait longer for key slots: a revoked slot can still be opened on any replica that keeps it.
-
-        let grace = if is_slot { self.options.timeouts.read_timeout } else { GRACE };
+        // A distant replica is no failed one. A revoked slot can still be opened on any replica that keeps it.
+        let are_healthy = outstanding.iter().all(|at| self.members[*at].state() == BreakerState::Closed);
+        let is_worth_waiting =
+            key.kind() == ObjectKind::Slot || are_healthy && key.kind() != ObjectKind::Session;
+        let grace = if is_worth_waiting { self.options.timeouts.read_timeout } else { GRACE };
         gather(deletes, grace, |at, result| {
             outstanding.remove(&at);
             match result {

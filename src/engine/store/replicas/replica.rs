@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -24,6 +24,14 @@ use crate::store::{ObjectMeta, Store};
 const UNMEASURED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 pub type ListResult = Result<Vec<ObjectMeta>, StoreError>;
+
+/// A replica's store that is left out, because its history differs from that of the others.
+#[derive(Debug)]
+pub struct DivergedStore {
+    pub store: Arc<dyn Store>,
+    /// The keys of its snapshots that the others do not know.
+    pub snapshots: Vec<ObjectKey>,
+}
 
 #[derive(Debug)]
 pub struct Replica {
@@ -46,6 +54,7 @@ pub struct Replica {
     /// Number of damaged objects this replica has returned.
     damaged_reads: AtomicU32,
     store: RwLock<Result<Arc<dyn Store>, String>>,
+    diverged: OnceLock<DivergedStore>,
     cold_keys: Mutex<HashSet<ObjectKey>>,
     metrics: Mutex<ReplicaMetrics>,
     in_flight_requests: AtomicU64,
@@ -86,6 +95,7 @@ impl Replica {
             refuses_sidecars: AtomicBool::new(false),
             damaged_reads: AtomicU32::new(0),
             store: RwLock::new(store),
+            diverged: OnceLock::new(),
             cold_keys: Mutex::default(),
             metrics: Mutex::new(metrics),
             in_flight_requests: AtomicU64::new(0),
@@ -120,6 +130,16 @@ impl Replica {
 
     pub(crate) fn exclude(&self, why: String) {
         *self.store.write().unwrap_or_else(PoisonError::into_inner) = Err(why);
+    }
+
+    pub(super) fn leave_out(&self, diverged: DivergedStore) {
+        self.exclude("it has another history; run `lifeboat replica sync` with a maintainer's key".into());
+        self.diverged.get_or_init(|| diverged);
+    }
+
+    /// The replica's store, if it is left out because of its history.
+    pub fn diverged(&self) -> Option<&DivergedStore> {
+        self.diverged.get()
     }
 
     pub fn include(&self, store: Arc<dyn Store>) {
@@ -204,16 +224,7 @@ impl Replica {
         bytes: Option<u64>,
         request: impl FnOnce(Arc<dyn Store>) -> F,
     ) -> Result<T, StoreError> {
-        self.request_to(self.store().ok_or_else(|| self.excluded_error())?, timeout, bytes, request).await
-    }
-
-    async fn request_to<T, F: Future<Output = Result<T, StoreError>>>(
-        &self,
-        store: Arc<dyn Store>,
-        timeout: Duration,
-        bytes: Option<u64>,
-        request: impl FnOnce(Arc<dyn Store>) -> F,
-    ) -> Result<T, StoreError> {
+        let store = self.store().ok_or_else(|| self.excluded_error())?;
         let location = store.location();
         let in_flight = InFlightGuard::new(self, bytes.unwrap_or(0));
         let started_at = Instant::now();
@@ -306,13 +317,7 @@ impl Replica {
     }
 
     pub async fn list(&self, prefix: &str) -> ListResult {
-        self.list_in(self.store().ok_or_else(|| self.excluded_error())?, prefix).await
-    }
-
-    /// Lists the replica's `store`, even while the replica is excluded.
-    pub(super) async fn list_in(&self, store: Arc<dyn Store>, prefix: &str) -> ListResult {
-        let request = |store: Arc<dyn Store>| async move { store.list(prefix).await };
-        self.request_to(store, self.timeouts.list_timeout, None, request).await
+        self.request(self.timeouts.list_timeout, None, |store| async move { store.list(prefix).await }).await
     }
 
     /// Records that a write to this replica continues in the background.

@@ -30,7 +30,6 @@ use crate::store::replicas::{OpenedReplica, ReplicatedStore, SpareRules, SyncCon
 use crate::store::{BlockingStore as _, Store};
 
 mod contests;
-mod outdated;
 mod reads;
 mod rescue;
 mod writes;
@@ -325,7 +324,8 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     slow.set_round_trip(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
-    let token = IdentityObject { key: key("config"), max_bytes: 100, parse_id: identity };
+    let judge = |_: &Bytes, all: &[handshake::Applicant]| vec![handshake::Admission::Admitted; all.len()];
+    let token = IdentityObject { key: key("config"), max_bytes: 100, parse_id: identity, judge };
     client.with_replicas(|set| set.handshake(&token, &[])).unwrap();
     let members = client.store().replicas().unwrap().replica_set().members();
     let is_in = || members.iter().map(|member| member.store().is_some()).collect::<Vec<_>>();

@@ -135,7 +135,7 @@ impl ReplicaSet {
                     && member.is_participating()
             })
             .collect();
-        if self.is_in_fallback() {
+        if self.is_below_quorum() {
             // A full store may still accept a snapshot's record, which is worthless without its data.
             let is_behind = |member: &Replica| member.is_required() && member.lacks_data();
             return selected
@@ -267,7 +267,7 @@ impl ReplicaSet {
             }
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
-        if self.may_fall_back(key) && outcomes.contains(&Some(PutOutcome::Created)) {
+        if self.may_miss_quorum(key) && outcomes.contains(&Some(PutOutcome::Created)) {
             for (member, _) in
                 self.members.iter().zip(outcomes).filter(|(_, put)| **put != Some(PutOutcome::Created))
             {

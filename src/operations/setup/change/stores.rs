@@ -6,7 +6,7 @@ use std::path::Path;
 use config::repository::RepositorySettings;
 use context::exit::Failure;
 use context::secrets::OtherKeys;
-use context::{Context, RepositoryChoice, opening, replicas, rotation, sole_copies};
+use context::{Context, RepositoryChoice, opening, replicas, rotation, unacknowledged};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::config::detect::{StoreContents, detect_contents};
 use engine::store::directory_of;
@@ -313,13 +313,13 @@ impl<'a> ChangePlanner<'a> {
         };
         let choice = self.context.other_repository(name, &OtherKeys::default())?;
         if let Ok((client, Ok(config))) = opening::store_and_config(self.context, &choice) {
-            sole_copies::settle(self.context, &choice, (&client, &config));
+            unacknowledged::settle(self.context, &choice, (&client, &config));
         }
         let status = rotation::rotations(self.context, &choice)
             .into_iter()
             .find(|at| at.replica.as_ref() == Some(&mirror.name));
         if let Some(text) =
-            status.and_then(|at| at.describe_sole_copies(|_| true)).filter(|_| !self.request.accept_loss)
+            status.and_then(|at| at.describe_unacknowledged(|_| true)).filter(|_| !self.request.accept_loss)
         {
             return Err(Failure::usage(text).hint(
                 "connect it, and run `lifeboat replica sync`; if it is lost for good, add --accept-loss",

@@ -2,6 +2,7 @@
 //! reached only the first.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -54,25 +55,31 @@ pub struct Replica {
     pub store: MemoryStore,
     pub is_away: bool,
     pub refuses_epochs: bool,
+    /// Takes the place of the store's own.
+    pub location: Option<String>,
+    /// If set, the store is away once it has taken this many objects.
+    pub creates_left: Option<Arc<AtomicI64>>,
     /// If set, the first listing of the index is this old one.
     pub old_index: Arc<Mutex<Option<Vec<ObjectMeta>>>>,
 }
 
 impl Replica {
     fn reach(&self) -> Result<&MemoryStore, StoreError> {
-        if self.is_away { Err(failure()) } else { Ok(&self.store) }
+        let has_left = self.creates_left.as_ref().is_some_and(|left| left.load(Ordering::SeqCst) < 0);
+        if self.is_away || has_left { Err(failure()) } else { Ok(&self.store) }
     }
 }
 
 impl BlockingStore for Replica {
     fn blocking_location(&self) -> String {
-        self.store.blocking_location()
+        self.location.clone().unwrap_or_else(|| self.store.blocking_location())
     }
 
     fn blocking_create(&self, key: &ObjectKey, body: &Bytes) -> Result<(), StoreError> {
         if self.refuses_epochs && key.as_str().starts_with("epochs/") {
             return Err(StoreError::ReadOnly { location: self.blocking_location(), key: key.to_string() });
         }
+        self.creates_left.as_ref().map(|left| left.fetch_sub(1, Ordering::SeqCst));
         self.reach()?.blocking_create(key, body)
     }
 
@@ -205,7 +212,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
         world.collect(&world.plain(), Duration::ZERO).unwrap();
     }
     assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
-    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
+    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 2, "the undo and its copy stay");
 }
 
 #[test]
@@ -222,7 +229,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_a_forget_t
         world.collect(&repository, Duration::ZERO).unwrap();
         assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
     }
-    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
+    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 2, "the undo and its copy stay");
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::maintain::collect::regroup::RegroupLimits;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
 use crate::maintain::collect::tests::replicas::client_of;
-use crate::maintain::collect::{CollectContext, CollectOptions, collect, run_phases};
+use crate::maintain::collect::{AwaitedSnapshots, CollectContext, CollectOptions, collect, run_phases};
 use crate::pack::reader::{PackReader, chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
 use crate::repo::config::{ChunkerSpec, Config};
@@ -321,6 +321,7 @@ impl World {
             interrupt: &self.interrupt,
             clock: &self.clock,
             machine: self.machine,
+            awaited: &AwaitedSnapshots::None,
         };
         let options = CollectOptions {
             is_dry_run: false,

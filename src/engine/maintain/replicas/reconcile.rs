@@ -1,0 +1,220 @@
+//! Brings two stores together that have diverged, so that no snapshot of either is lost.
+//!
+//! One store gets the data of the snapshots that count only on the other, then a record above both histories
+//! (`repo::validity::merge`), and then those snapshots, under their own ids. The other store is only read. It is behind
+//! afterwards, and catches up like any replica. Each store restores alone at every moment, and an interrupted run is repeated.
+
+use std::collections::HashSet;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::{PackName, SnapshotId};
+use crate::base::monitor::{Interrupt, Monitor};
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::{mark, segments};
+use crate::maintain::transfer::{ExistingObjects, TransferError, transfer_some};
+use crate::pack::reader::pack_name;
+use crate::repo::keys::keyring::KeyError;
+use crate::repo::keys::slots::{SlotError, removal};
+use crate::repo::legacy;
+use crate::repo::open::{OpenError, Repository};
+use crate::repo::snapshot::{SnapshotError, parse_key};
+use crate::repo::validity::epoch::{Epoch, PruneStep};
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::merge::{self, Merge, MergeSide};
+use crate::repo::validity::standing::{Standing, StoreHistory, standing};
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::ObjectKey;
+use crate::store::kind::ObjectKind;
+
+#[derive(Clone, Copy)]
+pub struct ReconcileContext<'a> {
+    pub monitor: &'a dyn Monitor,
+    pub interrupt: &'a Interrupt,
+    pub now: Timestamp,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReconcileReport {
+    /// The snapshots that only the other store had.
+    pub secured: Vec<SnapshotId>,
+    /// The snapshots that are void, because the other history has removed their key.
+    pub revoked: Vec<SnapshotId>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ReconcileError {
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    #[error(transparent)]
+    Slot(#[from] SlotError),
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Epoch(#[from] EpochError),
+    #[error(transparent)]
+    Snapshots(#[from] SnapshotError),
+    #[error(transparent)]
+    Transfer(#[from] TransferError),
+    #[error(transparent)]
+    Data(#[from] CollectError),
+    #[error(
+        "both stores have rotated the keys, each without the other; fetch its snapshots with `lifeboat copy`"
+    )]
+    RotatedApart,
+    #[error("this machine's key was removed there; use a key that both stores accept")]
+    Revoked,
+    #[error("a prune has not finished; run `lifeboat prune` first")]
+    Pruning,
+    #[error("{location} does not have enough space for its snapshots")]
+    NoRoom { location: String },
+    #[error("a store has changed meanwhile; try again")]
+    Changed,
+}
+
+impl ReconcileError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Key(error) => error.kind(),
+            Self::Slot(error) => error.kind(),
+            Self::Open(error) => error.kind(),
+            Self::Store(error) => error.kind(),
+            Self::Epoch(error) => error.kind(),
+            Self::Snapshots(error) => error.kind(),
+            Self::Transfer(error) => error.kind(),
+            Self::Data(error) => error.kind(),
+            Self::Revoked => ErrorKind::Key,
+            Self::Pruning | Self::Changed => ErrorKind::Deferred,
+            Self::RotatedApart | Self::NoRoom { .. } => ErrorKind::Failed,
+        }
+    }
+}
+
+/// How `other` stands to the store of `repository`.
+fn standing_of(other: &Client, repository: &Repository) -> Standing {
+    let read = |client| StoreHistory::read(client, &repository.config().public);
+    read(other)
+        .and_then(|theirs| Ok(standing(&theirs, &read(repository.client())?)))
+        .unwrap_or_else(Standing::Unknown)
+}
+
+/// If `other` has diverged from the store of `repository`, secures its snapshots there, and leaves it behind. That needs a
+/// maintainer's key.
+pub fn reconcile(
+    repository: &Repository,
+    other: &Client,
+    context: ReconcileContext<'_>,
+) -> Result<ReconcileReport, ReconcileError> {
+    match standing_of(other, repository) {
+        Standing::Equal | Standing::Behind | Standing::Ahead => return Ok(ReconcileReport::default()),
+        Standing::Unknown(error) => return Err(error.into()),
+        Standing::Diverged => {}
+    }
+    let (client, source) = (repository.client(), open_other(repository, other)?);
+    let (keyring, target) = (source.keyring(), source.with_client(client.clone()));
+    let copy = |is_wanted: &dyn Fn(&ObjectKey) -> bool| {
+        transfer_some((other, client), ExistingObjects::Skip, is_wanted, context.monitor).map(drop)
+    };
+    let replica_set = client.store().replicas().map(|replicas| replicas.replica_set());
+    replica_set.inspect(|set| set.require_all());
+    let theirs = MergeSide::read(other, keyring)?;
+    if theirs.epoch().removed_keys().any(|key| *key == keyring.signing_key().public()) {
+        return Err(ReconcileError::Revoked);
+    }
+    let secure_data = |ours: &MergeSide| {
+        let packs = packs_of(&Merge::of(ours, &theirs), (&source, client), context.interrupt)?;
+        ensure_no_prune_takes(&packs, ours.epoch(), &target)?;
+        copy(&|key| pack_name(key.as_str()).is_some_and(|name| packs.contains(&name)))?;
+        Ok::<_, ReconcileError>(packs)
+    };
+    // The long copy comes before the first record, so that a failure of it restarts no backup.
+    secure_data(&MergeSide::read(client, keyring)?)?;
+    if source.config().public.generations.len() > repository.config().public.generations.len() {
+        copy(&|key| key.kind() == ObjectKind::Slot)?;
+        copy(&|key| key.kind() == ObjectKind::Generation)?;
+        removal::delete_all_leftovers(client)?;
+    }
+    legacy::block_legacy_writers(&target)?;
+    let fence = merge::raise_floor(client, keyring, theirs.epoch(), context.now)?;
+    let ours = MergeSide::read(client, keyring)?;
+    segments::copy_rows(&source, &target, &secure_data(&ours)?)?;
+    copy(&|key| key.kind() == ObjectKind::Decision)?;
+    // They may name packs that are needed again.
+    replica_set.inspect(|set| set.drop_queued_deletions(|_| true));
+    let merge = Merge::of(&ours, &theirs);
+    merge.write(client, keyring, &fence, context.now)?;
+    let secured = Vec::from_iter(merge.arriving.iter().map(|entry| entry.id));
+    copy(&|key| parse_key(key.as_str()).is_some_and(|(_, id)| secured.contains(&id)))?;
+    match standing_of(other, &target) {
+        Standing::Behind => Ok(ReconcileReport { secured, revoked: merge.revoked }),
+        Standing::Unknown(error) => Err(error.into()),
+        _ => Err(ReconcileError::Changed),
+    }
+}
+
+/// Gives the store of `repository` the keys, logs and other records that only `other` has. Call once that is behind.
+pub fn copy_records(
+    repository: &Repository,
+    other: &Client,
+    monitor: &dyn Monitor,
+) -> Result<(), ReconcileError> {
+    use ObjectKind::{Decision, Evidence, HostNote, Log, Runbook, Slot};
+    let is_wanted =
+        |key: &ObjectKey| matches!(key.kind(), Decision | Evidence | HostNote | Log | Runbook | Slot);
+    transfer_some((other, repository.client()), ExistingObjects::Skip, &is_wanted, monitor)?;
+    Ok(removal::delete_all_leftovers(repository.client()).map(drop)?)
+}
+
+/// The repository at `other`, with keys that read both stores.
+fn open_other(repository: &Repository, other: &Client) -> Result<Repository, ReconcileError> {
+    repository.keyring().require_role(Role::Maintainer, "bringing two histories together")?;
+    let read = |client| StoreHistory::read(client, &repository.config().public);
+    if read(other)?.has_other_keys_than(&read(repository.client())?) {
+        return Err(ReconcileError::RotatedApart);
+    }
+    let source = repository.with_client(other.clone()).with_newest_keys()?;
+    source.keyring().require_newest_keys()?;
+    Ok(source)
+}
+
+/// The packs of `source` that the arriving snapshots need; all, if they are damaged. Fails if `target` has no room for them.
+fn packs_of(
+    merge: &Merge<'_>,
+    (source, target): (&Repository, &Client),
+    interrupt: &Interrupt,
+) -> Result<HashSet<PackName>, ReconcileError> {
+    if merge.arriving.is_empty() {
+        return Ok(HashSet::new());
+    }
+    let survey = source.clone().load_with_all_packs()?;
+    let snapshots = Vec::from_iter(merge.arriving.iter().flat_map(|entry| &entry.snapshot).cloned());
+    let needed = mark::needed_packs(&survey, &snapshots, &HashSet::new(), interrupt)?;
+    let needed = needed.filter(|_| snapshots.len() == merge.arriving.len());
+    let packs = needed.unwrap_or_else(|| survey.stored_packs.keys().copied().collect());
+    let listed = target.list_stored(ObjectKind::Pack.prefix())?;
+    let present: HashSet<PackName> = listed.iter().filter_map(|meta| pack_name(meta.key.as_str())).collect();
+    let bytes = packs.difference(&present).filter_map(|name| survey.stored_packs.get(name)).sum();
+    match target.location_without_room(bytes).filter(|_| bytes > 0) {
+        Some(location) => Err(ReconcileError::NoRoom { location }),
+        None => Ok(packs),
+    }
+}
+
+/// Fails if a collector may be deleting any of `packs`, or if the store could not keep it from overwriting our records.
+fn ensure_no_prune_takes(
+    packs: &HashSet<PackName>,
+    epoch: &Epoch,
+    target: &Repository,
+) -> Result<(), ReconcileError> {
+    let doomed = epoch.doomed.map(|list| epoch_store::read_packs(target.client(), &list)).transpose()?;
+    let may_race = !target.config().has_exclusive_create() && epoch.next_step() != PruneStep::Condemn;
+    if may_race || doomed.is_some_and(|doomed| !doomed.is_disjoint(packs)) {
+        Err(ReconcileError::Pruning)
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,104 @@
+//! Lets a backup go on below the write quorum, on whichever replicas are left.
+//!
+//! Its objects are queued for the others, but not acknowledged: the backup still fails. If a prune misses its snapshot,
+//! the replica that has it is left out until the two histories are reconciled.
+//! Contested keys and decisions always need the quorum.
+//!
+//! A mirror that has missed writes then holds an older state of the repository, and perhaps the only one. Its queued
+//! deletions belong to the newer state, and would take its index, its epoch's lists and its packs.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use crate::store::key::ObjectKey;
+use crate::store::kind::ObjectKind;
+use crate::store::replicas::remove::is_always_safe_to_delete;
+use crate::store::replicas::{Replica, ReplicaSet};
+
+#[derive(Debug, Default)]
+pub(super) struct OutageState {
+    is_allowed: AtomicBool,
+    /// Why the first write that missed the quorum did so.
+    cause: Mutex<Option<String>>,
+}
+
+impl ReplicaSet {
+    /// Sets whether a write succeeds with any one replica. Only a backup may allow that, and it must then ask
+    /// [`Self::quorum_failure`].
+    pub fn allow_below_quorum(&self, is_allowed: bool) {
+        self.outage.is_allowed.store(is_allowed, Ordering::SeqCst);
+    }
+
+    /// Why a write has succeeded without the quorum, if one has.
+    pub fn quorum_failure(&self) -> Option<String> {
+        self.outage.cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn is_below_quorum(&self) -> bool {
+        self.outage.is_allowed.load(Ordering::SeqCst) && self.quorum_failure().is_some()
+    }
+
+    pub(super) fn may_miss_quorum(&self, key: &ObjectKey) -> bool {
+        self.outage.is_allowed.load(Ordering::SeqCst)
+            && !key.is_contested()
+            && key.kind() != ObjectKind::Decision
+    }
+
+    pub(super) fn record_quorum_failure(&self, cause: String) {
+        self.outage.cause.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(cause);
+    }
+
+    /// The names of the replicas that have the object `snapshot`, and each of `packs` and of the segments that any replica
+    /// has. What else they have missed does not matter: a backup that began during the outage has not seen it.
+    pub(crate) async fn complete_holders(
+        &self,
+        snapshot: &ObjectKey,
+        packs: &BTreeSet<String>,
+    ) -> Vec<String> {
+        let listed = self.list_healthy().await;
+        let is_pack = |key: &ObjectKey| packs.contains(key.as_str());
+        let is_needed =
+            |key: &ObjectKey| key == snapshot || key.kind() == ObjectKind::Segment || is_pack(key);
+        let has_all = |(index, member): &(usize, &std::sync::Arc<Replica>)| {
+            let mut needed = listed.holders.iter().filter(|(key, _)| is_needed(key));
+            listed.holders.contains_key(snapshot)
+                && !member.queue.has_pending_put(is_pack)
+                && needed.all(|(_, holders)| holders.iter().any(|(at, _)| at == index))
+        };
+        self.members.iter().enumerate().filter(has_all).map(|(_, member)| member.spec.name.clone()).collect()
+    }
+
+    /// Tells which deletions may be replayed on `member` now. The required replicas may have failed during this run.
+    pub(super) fn may_replay_deletion(&self, member: &Replica) -> impl Fn(&ObjectKey) -> bool + use<> {
+        let is_outage = self.required_members().all(|one| one.store().is_none() || !one.is_participating());
+        let keeps_its_state = is_outage && member.is_lagging_mirror();
+        move |key| !keeps_its_state || is_always_safe_to_delete(key)
+    }
+
+    /// For a run that begins without any required replica. Queued deletions hide their objects, and would later take packs
+    /// that a backup has relied on meanwhile.
+    pub(super) fn drop_deletions_of_lagging_mirrors(&self) {
+        self.drop_queued_deletions(Replica::is_lagging_mirror);
+    }
+
+    /// Leaves the selected replicas as if another machine had pruned: the next sync finds out what is garbage.
+    pub(crate) fn drop_queued_deletions(&self, is_selected: fn(&Replica) -> bool) {
+        for member in self.members.iter().filter(|member| is_selected(member)) {
+            if let Err(error) = member.queue.drop_deletions(|key| !is_always_safe_to_delete(key)) {
+                self.warn(format!("cannot write the queue of replica {}: {error}", member.spec.name));
+            }
+        }
+    }
+}
+
+impl Replica {
+    fn is_lagging_mirror(&self) -> bool {
+        !self.is_required() && self.store().is_some() && self.queue.has_pending_put(|_| true)
+    }
+
+    /// Whether a pack or an index segment is queued for it, so that a snapshot on it alone may be incomplete.
+    pub(crate) fn lacks_data(&self) -> bool {
+        self.queue.has_pending_put(|key| [ObjectKind::Pack, ObjectKind::Segment].contains(&key.kind()))
+    }
+}
