@@ -29,15 +29,16 @@ pub fn reconcile_replicas(context: &Context, choice: &RepositoryChoice, client: 
     has_changed
 }
 
-/// Returns false if no required replica is there to take the snapshots of the replica `name`.
+/// Returns false if too few required replicas are there to take the snapshots of the replica `name`.
 fn reconcile_replica(context: &Context, choice: &RepositoryChoice, name: &str) -> Result<bool, Failure> {
     let repository = opening::open_choice(context, choice, Role::Maintainer)?;
     let set = replicas::replica_set(repository.client())?;
     // The record above an earlier replica may follow this one too.
-    let Some((_, other)) = set.diverged_members().find(|(one, _)| one.spec.name == name) else {
+    let Some((member, other)) = set.diverged_members().find(|(one, _)| one.spec.name == name) else {
         return Ok(true);
     };
-    let Some(first) = set.members().iter().filter(|one| one.is_required()).find_map(|one| one.store()) else {
+    let first = set.members().iter().filter(|one| one.is_required()).find_map(|one| one.store());
+    let Some(first) = first.filter(|_| set.has_quorum() || member.is_required()) else {
         return Ok(false);
     };
     let alone = |store| Ok::<_, Failure>(Client::new(store)?.with_interrupt(context.interrupt_flag()));

@@ -190,6 +190,7 @@ impl<'a> Run<'a> {
 
     fn back_up(&self) -> Result<(), Failure> {
         let options = BackupOptions {
+            other_disks: Vec::new(),
             source: BackupSource::Paths(vec![self.sample.source.clone()]),
             filter: FilterOptions::default(),
             host: "host".into(),

@@ -57,6 +57,7 @@ fn try_to_back_up(
     complete: &dyn Fn(PreparedSources) -> Result<PreparedSources, BackupError>,
 ) -> Result<BackupReport, BackupError> {
     let options = BackupOptions {
+        other_disks: Vec::new(),
         source,
         filter: FilterOptions::default(),
         host: "host".into(),

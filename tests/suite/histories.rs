@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use engine::crypto::x25519::Identity;
+
 use crate::program::{Sandbox, finish};
 use crate::site::{CONFIG, Site};
 use crate::skip::{are_there, can_mount};
@@ -139,7 +141,9 @@ fn a_virtual_machine_that_is_rolled_back_gets_its_later_snapshots_from_the_mirro
 #[test]
 fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind() {
     let site = with_two_disks();
-    site.ends(0, "key export --role writer --output writer.key");
+    let (writer, host) = (Identity::generate(), engine::sys::process::host_name());
+    site.write("writer.key", writer.to_secret_text().expose());
+    site.ends(0, &format!("key add --role writer --host {host} --recipient {}", writer.to_recipient()));
     site.swap("newer", "older");
     site.rename("mirror", "older");
     site.ends(6, "forget latest~1 --prune");

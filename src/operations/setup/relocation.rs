@@ -200,7 +200,7 @@ fn join(
             "{new_url} lacks the snapshots that {old_url} has got since the first host moved, so keep that."
         ),
         Err(failure) => {
-            return Err(failure.context(&format!("{new_url} has another history")).hint(
+            return Err(failure.context(format!("{new_url} has another history")).hint(
                 "add --accept-loss to switch without this machine's newer snapshots, and fetch them on the maintaining \
                  machine with `lifeboat copy`",
             ));

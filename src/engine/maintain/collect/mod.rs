@@ -437,12 +437,12 @@ impl<'a> CollectRun<'a> {
         let protected = live.statuses.protected();
         self.last_listing = live.statuses.into_listed();
         let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
-        let doomed = doomed.into_iter().map(|name| name.0).collect();
+        let doomed: Vec<[u8; 16]> = doomed.into_iter().map(|name| name.0).collect();
         let write = |list| epoch_store::write_list(client, newest.next_number, list);
         let next = self.next_epoch(newest);
-        let (next, (ledger, doomed)) = client.join(
+        let ((ledger, doomed), next) = client.join(
+            || client.join(|| write(accepted.clone()), || write(doomed.clone())),
             || heads.attach_to(client, next),
-            || client.join(|| write(accepted.clone()), || write(doomed)),
         );
         self.write_epoch(&Epoch { protected, ..next?.doom(doomed?, ledger?) })?;
         Ok(true)

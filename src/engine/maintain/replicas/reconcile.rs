@@ -102,7 +102,7 @@ fn standing_of(other: &Client, repository: &Repository) -> Standing {
         .unwrap_or_else(Standing::Unknown)
 }
 
-/// If `other` has diverged from the store of `repository`, secures its snapshots there, and leaves it behind. That needs a
+/// If `other` has diverged from or is ahead of the store of `repository`, secures its snapshots there, and leaves it behind. That needs a
 /// maintainer's key.
 pub fn reconcile(
     repository: &Repository,
@@ -110,9 +110,9 @@ pub fn reconcile(
     context: ReconcileContext<'_>,
 ) -> Result<ReconcileReport, ReconcileError> {
     match standing_of(other, repository) {
-        Standing::Equal | Standing::Behind | Standing::Ahead => return Ok(ReconcileReport::default()),
+        Standing::Equal | Standing::Behind => return Ok(ReconcileReport::default()),
         Standing::Unknown(error) => return Err(error.into()),
-        Standing::Diverged => {}
+        Standing::Ahead | Standing::Diverged => {}
     }
     let (client, source) = (repository.client(), open_other(repository, other)?);
     let (keyring, target) = (source.keyring(), source.with_client(client.clone()));

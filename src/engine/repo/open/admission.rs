@@ -2,6 +2,7 @@
 //!
 //! In a set, any object may pass from one replica to another. So each must be equal to the others, behind or ahead of them
 //! (`repo::validity::standing`). The required replicas come first, and one that conflicts with an earlier one is left out.
+//! So is a mirror that is ahead of the only required replica.
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
@@ -24,6 +25,7 @@ const ATTEMPTS_MAX: usize = 3;
 #[derive(Clone)]
 struct Member {
     history: Arc<StoreHistory>,
+    is_required: bool,
     is_voter: bool,
 }
 
@@ -59,7 +61,10 @@ fn judge_once(config: &Bytes, applicants: &[Applicant]) -> Vec<Result<Admission,
     let (histories, mut members) = (Vec::from_iter(applicants.iter().map(read)), Vec::new());
     let admit = |(applicant, history): (&Applicant, Receiver<_>)| {
         let history = Arc::new(wait(&history, applicant.timeout)?);
-        let (newcomer, others) = (Member { history, is_voter: applicant.is_voter }, members.clone());
+        let (newcomer, others) = (
+            Member { history, is_required: applicant.is_required, is_voter: applicant.is_voter },
+            members.clone(),
+        );
         let candidate = newcomer.clone();
         let admission = wait(&in_background(move || compare(&candidate, &others)), applicant.timeout)?;
         members.extend(matches!(admission, Admission::Admitted).then_some(newcomer));
@@ -83,6 +88,8 @@ fn wait<T>(result: &Receiver<Result<T, EpochError>>, timeout: Duration) -> Resul
 fn compare(newcomer: &Member, members: &[Member]) -> Result<Admission, EpochError> {
     for member in members {
         let is_related = match standing(&newcomer.history, &member.history) {
+            // The next record would be built on one whose lists and snapshots only a mirror has.
+            Standing::Ahead if member.is_required && !member.is_voter => !member.history.has_gone_back()?,
             Standing::Equal | Standing::Behind | Standing::Ahead => true,
             Standing::Diverged => has_lost_a_vote(newcomer, member)? || has_lost_a_vote(member, newcomer)?,
             Standing::Unknown(error) => return Err(error),

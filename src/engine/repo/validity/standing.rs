@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 
 use crate::base::ids::ObjectHash;
 use crate::base::limits;
-use crate::repo::config::{ConfigError, KeyGeneration, PublicParams, generations};
+use crate::repo::config::{ConfigError, KeyGeneration, PublicParams, config_key, generations};
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
@@ -74,6 +74,16 @@ impl StoreHistory {
             generations: self.generations.clone(),
             snapshots: self.snapshots.clone(),
         })
+    }
+
+    /// For a store that is behind another: false if it is still being filled, if its newest record is damaged, or if a
+    /// prune has moved on since it was read.
+    pub(crate) fn has_gone_back(&self) -> Result<bool, EpochError> {
+        match self.client.stat(&config_key()) {
+            Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => Ok(false),
+            Err(error) => Err(EpochError::Store(error)),
+            Ok(_) => Ok(epoch_store::highest_number(&self.client)? == self.epoch.number),
+        }
     }
 
     /// Whether both stores have rotated the keys, each without the other.

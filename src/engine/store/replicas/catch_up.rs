@@ -19,7 +19,7 @@ use crate::base::limits;
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
-use crate::store::kind::{CopyOrder, LockCoverage};
+use crate::store::kind::{CopyOrder, LockCoverage, ObjectKind};
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::compare::{Liveness, most_common};
@@ -399,6 +399,8 @@ fn is_damage(error: &StoreError) -> bool {
     }
 }
 
+/// When `key` is copied. The lists of an epoch record, whose names have a hyphen, come before it.
 fn rank(key: &ObjectKey) -> CopyOrder {
-    key.kind().properties().copy_order
+    let is_list = key.kind() == ObjectKind::Epoch && key.as_str().contains('-');
+    if is_list { CopyOrder::Index } else { key.kind().properties().copy_order }
 }

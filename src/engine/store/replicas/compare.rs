@@ -156,7 +156,13 @@ impl ReplicaSet {
 
     /// Like [`Self::collect_listings`], but lists only the selected replicas.
     pub(super) async fn collect_listings_from(&self, prefix: &str, selected: &[bool]) -> ReplicaListings {
-        let patience = (self.required_members().count(), self.options.timeouts.read_timeout * 4);
+        // All the objects of a distant store may take minutes to list.
+        let grace = if prefix.is_empty() {
+            self.options.timeouts.list_timeout
+        } else {
+            self.options.timeouts.mirror_listing()
+        };
+        let patience = (self.required_members().count(), grace);
         let responses = self.list_selected(prefix, selected, patience).await;
         let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
             answer.unwrap_or_else(|| Err(member.excluded_error()))

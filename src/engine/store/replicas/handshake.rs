@@ -42,6 +42,7 @@ pub(crate) struct IdentityObject {
 /// A store whose history is compared with those before it.
 pub(crate) struct Applicant {
     pub store: Arc<dyn Store>,
+    pub is_required: bool,
     /// True for one of several required replicas.
     pub is_voter: bool,
     /// How long its requests may take.
@@ -153,9 +154,10 @@ impl ReplicaSet {
         let mut members = Vec::from_iter(self.members.iter().filter_map(|one| Some((one, store_of(one)?))));
         members.sort_by_key(|(member, _)| !member.is_required());
         let (timeouts, has_vote) = (self.options.timeouts, self.required_members().count() > 1);
-        let timeout = if self.options.awaits_all { timeouts.read_timeout * 4 } else { timeouts.read_timeout };
+        let timeout = if self.options.awaits_all { timeouts.mirror_listing() } else { timeouts.read_timeout };
         let applicants = Vec::from_iter(members.iter().map(|(member, store)| Applicant {
             store: Arc::clone(store),
+            is_required: member.is_required(),
             is_voter: has_vote && member.is_required(),
             // Nothing can be written without a sole required replica, however slow it is.
             timeout: if member.is_required() && !has_vote { timeouts.list_timeout } else { timeout },

@@ -91,7 +91,7 @@ impl ReplicaSet {
         if selected_required < min_responses {
             selected.fill(true);
         }
-        let grace = if is_for_ledger { self.options.timeouts.read_timeout } else { GRACE_MIN };
+        let grace = if is_for_ledger { self.options.timeouts.mirror_listing() } else { GRACE_MIN };
         let mut responses = self.list_selected(prefix, &selected, (min_responses, grace)).await;
         for (member, response) in self.members.iter().zip(&responses) {
             if is_for_ledger && !member.is_required() && !matches!(response, Some(Ok(_))) {

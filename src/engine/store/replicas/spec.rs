@@ -61,6 +61,13 @@ pub struct ReplicaTimeouts {
     pub list_timeout: Duration,
 }
 
+impl ReplicaTimeouts {
+    /// How long a command that needs a mirror waits for the listing of its snapshots or records.
+    pub(super) fn mirror_listing(&self) -> Duration {
+        self.read_timeout * 3
+    }
+}
+
 impl Default for ReplicaTimeouts {
     fn default() -> Self {
         Self {

@@ -22,7 +22,7 @@ use crate::store::random::mix;
 use crate::store::read_repair::RepairedObject;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::compare::CompareDepth;
-use crate::store::replicas::handshake::IdentityObject;
+use crate::store::replicas::handshake::{Admission, Applicant, IdentityObject};
 use crate::store::replicas::pieces::{PIECE_BYTES, PIECES_PER_REPLICA};
 use crate::store::replicas::queue::MissedOperation;
 use crate::store::replicas::spec::{ReplicaRole, ReplicaSetOptions, ReplicaSpec, ReplicaTimeouts};
@@ -324,7 +324,7 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     slow.set_round_trip(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
-    let judge = |_: &Bytes, all: &[handshake::Applicant]| vec![handshake::Admission::Admitted; all.len()];
+    let judge = |_: &Bytes, all: &[Applicant]| vec![Admission::Admitted; all.len()];
     let token = IdentityObject { key: key("config"), max_bytes: 100, parse_id: identity, judge };
     client.with_replicas(|set| set.handshake(&token, &[])).unwrap();
     let members = client.store().replicas().unwrap().replica_set().members();

@@ -143,7 +143,7 @@ impl Site {
     }
 
     fn take(&mut self, step: Step) -> Result<(), String> {
-        let (first, interrupt) = (self.store(0), &self.world.interrupt);
+        let (first, interrupt) = (self.store(0), &self.world.interrupt.clone());
         match step {
             Step::Backup if self.back_up(&first)? != self.disk.is_some() => {
                 return Err("a false alarm".into());
