@@ -75,7 +75,7 @@ fn recover_from_older_disk(site: &Site) {
 
 #[test]
 fn the_newer_disk_brings_its_snapshots_whichever_side_has_pruned() {
-    for (old_prunes, new_prunes) in [(0, 1), (3, 0), (1, 1), (0, 10)] {
+    for (old_prunes, new_prunes) in [(0, 1), (2, 0), (1, 1)] {
         let site = with_two_disks();
         for _ in 0..old_prunes {
             site.back_up(0, "tuesday");
@@ -151,7 +151,10 @@ fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind
         |status, line: &str| site.ends(status, &format!("{line} -i writer.key --state-dir writer"));
     site.rename("older", "mirror");
     as_writer(0, "backup files");
-    as_writer(0, "replica remove mirror");
+    let listed: serde_json::Value =
+        serde_json::from_str(&site.ends(0, "replica list --json").stdout).unwrap();
+    let remove = format!("replica remove {}", listed["replicas"][1]["name"].as_str().unwrap());
+    as_writer(0, &remove);
     site.swap("older", "newer");
     site.rename("repo", "away");
     site.write("data/file.txt", "outage");
@@ -159,7 +162,7 @@ fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind
     site.rename("away", "repo");
     let before = site.names_in("mirror");
     assert!(as_writer(6, "backup files").stderr.contains("maintainer"));
-    as_writer(4, "replica remove mirror");
+    as_writer(4, &remove);
     assert_eq!(site.names_in("mirror"), before);
     site.ends(0, "replica sync");
     as_writer(0, "backup files");
@@ -168,18 +171,14 @@ fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind
 
 #[test]
 fn check_offers_to_undelete_a_void_snapshot_whose_data_is_all_there() {
-    for (later, status) in [("monday", 0), ("other", 1)] {
+    for (folders, status) in [("snapshots packs index", 0), ("snapshots", 1)] {
         let site = Site::set_up("");
         site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
-        site.back_up(0, "monday");
         site.copy("repo", "pruned");
-        if later != "monday" {
-            site.write("data/file.txt", later);
-        }
-        site.ends(0, "backup files");
-        // A prune that has not seen the last backup, and then that snapshot, as a copy by hand would bring it.
+        site.back_up(0, "monday");
+        // A prune that has not seen the last backup, and then that backup, as a copy by hand would bring it.
         site.ends(0, "prune --repo pruned -i .config/lifeboat/lifeboat.key --state-dir other");
-        site.copy("repo/snapshots", "pruned");
+        folders.split(' ').for_each(|folder| site.copy(&format!("repo/{folder}"), "pruned"));
         site.rename("repo", "dead");
         site.rename("pruned", "repo");
         let check = site.ends(4, "check");

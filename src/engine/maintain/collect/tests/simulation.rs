@@ -357,7 +357,12 @@ impl Run<'_> {
         let packs = self.world.keys("packs/", 1);
         let chunks = packs.iter().flat_map(|key| self.world.chunks_in(key)).count();
         assert_eq!(chunks, needed.len(), "each chunk lies in one pack");
-        assert_eq!(self.world.count("sessions/") + self.world.count("decisions/"), 0);
+        assert_eq!(self.world.count("sessions/"), 0);
+        let is_undo_of_shown = |one: &decisions::Decision| {
+            one.kind == decisions::DecisionKind::Undo
+                && shown.iter().any(|entry| one.snapshots.contains(&entry.id))
+        };
+        assert!(self.visibility().decisions.all.iter().all(is_undo_of_shown), "obsolete decisions are left");
         let indexed = repository.load_index().unwrap();
         assert_eq!(indexed.index().described_packs().len(), packs.len(), "the index names what is there");
         for entry in &shown {

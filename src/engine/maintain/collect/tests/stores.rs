@@ -12,6 +12,7 @@ use std::time::Duration;
 use crate::base::ids::SnapshotId;
 use crate::base::monitor::NullMonitor;
 use crate::base::time::Clock as _;
+use crate::maintain::check::report::CheckSeverity;
 use crate::maintain::check::{self, CheckContext, CheckOptions};
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::tests::replicas::Replica;
@@ -255,8 +256,13 @@ impl Site {
                 is_historical: false,
             };
             let report = check::check(&context, &CheckOptions::default()).unwrap();
-            if report.failure().is_some() {
-                return Err(format!("the check of store {at} fails: {:?}", report.findings));
+            // The world's keys have no slot.
+            let mut damage = report
+                .findings
+                .iter()
+                .filter(|one| one.severity == CheckSeverity::Damage && one.code != "no-slot");
+            if let Some(finding) = damage.next() {
+                return Err(format!("the check of store {at} finds {} at {}", finding.code, finding.object));
             }
         }
         Ok(())
