@@ -496,6 +496,11 @@ pub(crate) fn open_without_config(
     Ok(opened)
 }
 
+/// To be called after snapshots were brought back, so that the exit status reports only those that are still lost.
+pub fn recheck_lost_snapshots(context: &Context, repository: &Repository) {
+    context.has_lost_snapshots.set(!compute::lost_heads(repository).is_empty());
+}
+
 /// Warns if the repository has lost snapshots that this machine made. The repository may have been rolled
 /// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
 /// acknowledged.

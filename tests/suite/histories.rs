@@ -171,7 +171,7 @@ fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind
 
 #[test]
 fn check_offers_to_undelete_a_void_snapshot_whose_data_is_all_there() {
-    for (folders, status) in [("snapshots packs index", 0), ("snapshots", 1)] {
+    for (folders, has_data) in [("snapshots packs index", true), ("snapshots", false)] {
         let site = Site::set_up("");
         site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
         site.copy("repo", "pruned");
@@ -183,12 +183,17 @@ fn check_offers_to_undelete_a_void_snapshot_whose_data_is_all_there() {
         site.rename("pruned", "repo");
         let check = site.ends(4, "check");
         let said = check.stdout + &check.stderr;
-        assert_eq!(said.contains("lifeboat undelete"), status == 0, "{said}");
+        assert_eq!(said.contains("lifeboat undelete"), has_data, "{said}");
         let (_, rest) = said.split_once("snapshots/").unwrap();
         let id = &rest.split_once('/').unwrap().1[..8];
-        assert_eq!(site.ends(0, "undelete").stdout.contains(id), status == 0);
-        site.ends(status, &format!("undelete {id}"));
-        if status == 0 {
+        assert_eq!(site.ends(4, "undelete").stdout.contains(id), has_data);
+        let run = site.0.run(&["undelete", id]);
+        assert_eq!(
+            (run.status == Some(0), run.stderr.contains("too late")),
+            (has_data, !has_data),
+            "{run:?}"
+        );
+        if has_data {
             site.ends(0, "prune");
             site.ends(0, "check --read-data");
             assert_eq!(site.ends(0, &format!("cat {id}:@/data/file.txt")).stdout, "monday");

@@ -107,6 +107,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if !collected.is_empty() {
         let _lock = lock_epochs(&repository)?;
         undelete::revive(&repository, &collected, context.clock.now(), context.interrupt()?)?;
+        opening::recheck_lost_snapshots(context, &repository);
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
     let new_visibility = Visibility::read(client, keyring)?;
