@@ -24,6 +24,7 @@ use engine::repo::snapshot::{Snapshot, id_belongs_to, parse_key};
 use engine::repo::status::freshness;
 use engine::repo::validity::epoch_store;
 use engine::repo::validity::visible::describe_revoked;
+use engine::store::location;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::absolute;
 use engine::sys::process;
@@ -225,7 +226,7 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
         && !context.has_lost_snapshots.get();
     let doubt = || {
         let behind = why_behind(repository, chosen).map(|reason| ("is behind", reason));
-        behind.or_else(|| Some(("may be behind", what_may_be_newer(repository, chosen)?)))
+        behind.or_else(|| Some(("may be behind", what_may_be_newer(context, repository, chosen)?)))
     };
     if let Some((state, reason)) = is_judged.then(doubt).flatten() {
         let text = format!(
@@ -278,12 +279,21 @@ fn why_behind(repository: &Repository, chosen: &Snapshot) -> Option<String> {
 }
 
 /// Where a machine that remembers no backup may find newer ones. A mirror has none that the required replicas lack.
-fn what_may_be_newer(repository: &Repository, chosen: &Snapshot) -> Option<String> {
+fn what_may_be_newer(context: &Context, repository: &Repository, chosen: &Snapshot) -> Option<String> {
     if freshness::has_head(repository, &chosen.host) {
         return None;
     }
     let client = repository.client();
     let Ok(set) = crate::replicas::replica_set(client) else {
+        let url = context.repository(None).ok()?.url;
+        if let Some(name) = context.repository_with_replica(&url) {
+            let first = &context.settings().ok()?.repository.get(name)?.url;
+            let text = format!(
+                "the first store, {}, was not read, and may have newer snapshots",
+                location::without_options(first)
+            );
+            return (!location::is_same(first, &url)).then_some(text);
+        }
         let names = chosen.other_disks.join(" and ");
         let is_rotating = !names.is_empty() && chosen.origin.is_none();
         return is_rotating

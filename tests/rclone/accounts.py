@@ -112,7 +112,8 @@ def takeover_mirror_and_copy():
     remote.restart()
     new = from_kit(machine)
     new.run(f"kit open lifeboat-kit --passphrase-file {KIT_PASSPHRASE}")
-    assert new.snapshots() == snapshots and new.restored("latest") == machine.data()
+    assert new.snapshots() == snapshots
+    assert new.restored("latest", status=6) == machine.data(), "the first store may have had newer snapshots"
 
 
 def changed_password():

@@ -80,9 +80,9 @@ class Machine:
     def data(self, directory="srv/data"):
         return {path.name: path.read_bytes() for path in (self.root / directory).iterdir()}
 
-    def restored(self, snapshot, options=""):
+    def restored(self, snapshot, options="", status=0):
         shutil.rmtree(self.root / "srv/out", ignore_errors=True)
-        self.run(f"restore {snapshot}:/srv/data --target /srv/out {options}")
+        self.run(f"restore {snapshot}:/srv/data --target /srv/out {options}", status)
         return self.data("srv/out")
 
     def cron(self, task):

@@ -70,6 +70,10 @@ fn recover_from_older_disk(site: &Site) {
     site.start_from_kit();
     let said = site.ends(6, "cat latest:@/data/file.txt").stderr;
     assert!(said.contains("primary cannot be read, and may have newer snapshots"), "{said}");
+    let said = site
+        .ends(6, "cat latest:@/data/file.txt --repo @/mirror --passphrase-file lifeboat-kit/passphrase")
+        .stderr;
+    assert!(said.contains("was not read, and may have newer snapshots"), "{said}");
     site.change(0, "--move-to repo");
 }
 

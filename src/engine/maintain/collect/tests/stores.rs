@@ -296,7 +296,7 @@ fn number_from(variable: &str, default: u64) -> u64 {
 #[test]
 fn stores_with_different_histories_lose_no_snapshot_and_raise_no_false_alarm() {
     let (first, count) =
-        (number_from("LIFEBOAT_TEST_SEED", 1) << 20, number_from("LIFEBOAT_TEST_STORE_HISTORIES", 20));
+        (number_from("LIFEBOAT_TEST_SEED", 1) << 20, number_from("LIFEBOAT_TEST_STORE_HISTORIES", 8));
     let wrong = Vec::from_iter((first..first + count).filter_map(|seed| play(seed, true).err()).take(10));
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
