@@ -91,8 +91,10 @@ impl Simulation {
 
     fn assert_all_retained(&self, place: &str) {
         self.site.ok(&format!("check --read-data --repo {place}"));
-        self.site
-            .ok(&format!("database restore main --host db1 --at latest --to then --dry-run --repo {place}"));
+        let line = format!("database restore main --host db1 --at latest --to then --dry-run --repo {place}");
+        let run = self.site.run_on("admin", &line);
+        // Without the first store, this machine cannot tell whether the other host has made a later backup.
+        assert_eq!(run.status, Some(if ["./b", "./c"].contains(&place) { 6 } else { 0 }), "{line}: {run:?}");
         let listed: Value = serde_json::from_str(
             &self.site.ok(&format!("snapshots --host app --json --repo {place}")).stdout,
         )
