@@ -32,9 +32,6 @@ const AUTODETECTED_HINT: &str = "it has no effect: `init` detects whether the st
 
 /// Every deprecated name, with its replacement.
 pub const DEPRECATED: &[(SettingScope, &str, &str)] = &[
-    (SettingScope::CommandLine, "replica add", "`replica sync NAME` populates a configured replica"),
-    (SettingScope::CommandLine, "replica heal", "`replica sync --deep` does the same"),
-    (SettingScope::CommandLine, "replica verify", "`replica status` does the same"),
     (SettingScope::CommandLine, "setup --tell", "the option is now called `--notify`"),
     (SettingScope::CommandLine, "setup --tell-as", "the option is now called `--notify-as`"),
     (SettingScope::CommandLine, "check --mend", "the option is now called `--repair`"),

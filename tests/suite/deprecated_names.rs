@@ -6,20 +6,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 
 use crate::program::finish;
-use crate::world::{World, files_below};
+use crate::world::World;
 
-/// A repository with one backup of the job `files`, and `more` in the table of the repository.
-fn world(more: &str) -> World {
+/// A repository with one backup of the job `files`.
+fn world() -> World {
     let world = World::new();
-    configure(&world, "");
-    run(&world, 0, "backup files");
-    configure(&world, more);
-    world
-}
-
-fn configure(world: &World, more: &str) {
-    let text = format!("[job.files]\nsources = 'identity'\n[repository.main]\nurl = 'repo'\n{more}");
+    let text = "[job.files]\nsources = 'identity'\n[repository.main]\nurl = 'repo'\n";
     fs::write(world.path("lifeboat.toml"), text).unwrap();
+    run(&world, 0, "backup files");
+    world
 }
 
 fn run(world: &World, status: i32, line: &str) -> Value {
@@ -28,33 +23,6 @@ fn run(world: &World, status: i32, line: &str) -> Value {
     let run = finish(command);
     assert_eq!(run.status, Some(status), "{line}: {run:?}");
     serde_json::from_str(&run.stdout).unwrap()
-}
-
-#[test]
-fn a_replica_is_added_verified_and_healed() {
-    let world = world("");
-    let added = run(&world, 0, &format!("replica add b --zone cellar --url {}", world.path("b").display()));
-    assert_eq!((&added["name"], &added["is_complete"]), (&json!("b"), &json!(true)));
-    let packs = files_below(&world.path("b/packs"));
-    assert_eq!(packs.len(), world.objects("packs").len());
-    configure(&world, &format!("read_policy = 'hash'\n{}", added["configuration"].as_str().unwrap()));
-    let list = run(&world, 0, "replica list");
-    assert_eq!((&list["read_policy"], &list["replicas"][1]["zone"]), (&json!("hash"), &json!("cellar")));
-    assert_eq!(run(&world, 0, "replica add b")["configuration"], Value::Null);
-    assert_eq!(run(&world, 0, "replica verify --deep")["same"], true);
-
-    let good = fs::read(&packs[0]).unwrap();
-    fs::remove_file(&packs[0]).unwrap();
-    assert_eq!(run(&world, 4, "replica verify")["same"], false);
-    let status = &run(&world, 6, "replica status")["replicas"][1];
-    let counts = ["missing_objects", "extra_objects", "different_objects"].map(|name| status[name].as_u64());
-    assert_eq!(counts, [1, 0, 0].map(Some));
-    assert_eq!(run(&world, 0, "replica heal")["synced"][1]["copied_objects"], 1);
-    fs::remove_file(&packs[0]).unwrap();
-    fs::write(&packs[0], vec![0; good.len()]).unwrap();
-    run(&world, 4, "replica verify --deep");
-    assert_eq!(run(&world, 0, "replica heal")["repaired"].as_array().unwrap().len(), 1);
-    assert_eq!(fs::read(&packs[0]).unwrap(), good);
 }
 
 #[test]
@@ -108,7 +76,7 @@ fn config_check_lists_the_replacements_for_deprecated_keys() {
 
 #[test]
 fn a_restore_takes_both_of_its_former_permissions_at_once() {
-    let world = world("");
+    let world = world();
     let file = world.path("identity");
     run(&world, 0, "restore latest --target out --allow-devices --allow-setuid");
     let restored = world.path("out").join(file.strip_prefix("/").unwrap());
@@ -129,7 +97,7 @@ fn init_and_probe_have_their_former_options_and_fields() {
 
 #[test]
 fn a_plan_has_the_target_converge_and_its_run_says_whether_steps_took_as_long_as_predicted() {
-    let world = world("");
+    let world = world();
     let starter = |target| world.run(&["plan", "init", "latest", "--target", target]).stdout;
     assert!(
         starter("converge").contains("running-system") && starter("converge") == starter("running-system")

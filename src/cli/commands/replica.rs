@@ -1,6 +1,5 @@
 //! `lifeboat replica`: manages the stores of a repository that has several.
 
-mod legacy;
 mod remove;
 pub(crate) mod status;
 mod sync;
@@ -55,15 +54,6 @@ pub enum ReplicaCommand {
             "If the others have everything, delete this replica's contents.",
     })]
     Remove(ReplicaRemoveArgs),
-    /// Fill a new replica from the others; see `replica sync`
-    #[command(hide = true)]
-    Add(legacy::ReplicaAddArgs),
-    /// Replace damaged copies with good ones; see `replica sync --deep`
-    #[command(hide = true)]
-    Heal,
-    /// Compare the replicas, with exit status 4 if one lacks an object; see `replica status`
-    #[command(hide = true)]
-    Verify(ReplicaStatusArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -104,10 +94,8 @@ pub struct ReplicaRemoveArgs {
 pub(crate) fn run(command: &ReplicaCommand, context: &Context) -> CommandResult {
     context.expects_all_replicas.set(context.environment.get("LIFEBOAT_TASK").is_none());
     let (kind, is_deep) = match command {
-        ReplicaCommand::Status(args) | ReplicaCommand::Verify(args) => ("replica", args.deep),
+        ReplicaCommand::Status(args) => ("replica", args.deep),
         ReplicaCommand::Sync(args) => ("replica-sync", args.deep),
-        ReplicaCommand::Heal => ("replica", true),
-        ReplicaCommand::Add(args) => return legacy::add(args, context),
         ReplicaCommand::List => return status::list(context),
         ReplicaCommand::Remove(args) => return remove::run(args, context),
     };
@@ -119,8 +107,6 @@ pub(crate) fn run(command: &ReplicaCommand, context: &Context) -> CommandResult 
     notify::run_and_report(context, activity, |activity| {
         let result = match command {
             ReplicaCommand::Sync(args) => sync::run(args, context, &mut activity.metrics),
-            ReplicaCommand::Heal => legacy::heal(context, &mut activity.metrics),
-            ReplicaCommand::Verify(_) => legacy::verify(context, is_deep),
             _ => status::status(context, is_deep, &mut activity.metrics),
         };
         let (choice, state) = (context.repository(None)?, context.state_dir().unwrap_or_default());

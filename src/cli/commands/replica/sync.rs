@@ -38,7 +38,7 @@ use crate::cli::commands::replica::{ReplicaSyncArgs, status};
 
 /// The result of syncing one replica.
 #[derive(Serialize)]
-pub(super) struct ReplicaSyncResult {
+struct ReplicaSyncResult {
     name: String,
     /// True if the replica now has every object.
     is_complete: bool,
@@ -54,22 +54,7 @@ pub(super) struct ReplicaSyncResult {
 }
 
 pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMetrics) -> CommandResult {
-    run_with(args, &context.repository(None)?, context, metrics, |replicas, healed| {
-        let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
-        context
-            .output
-            .document(&object! { schema: "lifeboat.replica-sync/1", replicas, repaired, unrepaired })
-    })
-}
-
-/// Syncs the replicas of `choice`. With `--json`, `print_document` prints the result.
-pub(super) fn run_with(
-    args: &ReplicaSyncArgs,
-    choice: &RepositoryChoice,
-    context: &Context,
-    metrics: &mut RunMetrics,
-    print_document: impl FnOnce(&[ReplicaSyncResult], &HealReport) -> CommandResult,
-) -> CommandResult {
+    let choice = context.repository(None)?;
     let names: Vec<&str> = choice.replicas.iter().map(|spec| spec.name.as_str()).collect();
     if names.is_empty() {
         return Err(replicas::no_replicas_error());
@@ -82,7 +67,7 @@ pub(super) fn run_with(
         ensure_mounted(context, &spec.url)?;
     }
     let replica_options = ReplicaSetOptions { awaits_all: true, ..choice.replica_options };
-    let choice = &RepositoryChoice { replica_options, ..choice.clone() };
+    let choice = &RepositoryChoice { replica_options, ..choice };
     let open = || opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names));
     let mut client = open()?;
     if histories::reconcile_replicas(context, choice, &client) {
@@ -168,7 +153,10 @@ pub(super) fn run_with(
         metrics.replicas = Some(state.replicas.iter().map(replica).collect());
     }
     if context.output.json {
-        print_document(&synced, &healed)?;
+        let (replicas, repaired, unrepaired) = (&synced, &healed.repaired, &healed.unrepaired);
+        context
+            .output
+            .document(&object! { schema: "lifeboat.replica-sync/1", replicas, repaired, unrepaired })?;
     } else {
         // Unreachable replicas are reported in a warning instead.
         let unreachable = replicas::unreachable(&client);
