@@ -15,7 +15,7 @@ use crate::{Context, RepositoryChoice, opening, replicas};
 /// Reconciles each replica that `client`, which was opened from `choice`, has left out. Returns true if `choice` has to be
 /// opened again. One that stays out is reported like any replica that is down.
 pub fn reconcile_replicas(context: &Context, choice: &RepositoryChoice, client: &Client) -> bool {
-    let Ok(set) = replicas::replica_set(client) else { return false };
+    let Some(set) = client.replica_set() else { return false };
     let mut has_changed = false;
     for (member, _) in set.diverged_members() {
         let name = &member.spec.name;

@@ -21,7 +21,7 @@ use crate::{Context, RepositoryChoice};
 /// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
 pub fn open_stores(context: &Context, choice: &RepositoryChoice) -> Result<Vec<LockStore>, Failure> {
     let client = opening::store(context, choice, ExpectedContents::Anything)?;
-    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
+    let members = client.replica_members().iter();
     for (member, why) in members.filter_map(|member| Some((member, member.last_error()?))) {
         context.output.warning(&format!("skipping replica {}: {why}", member.spec.name));
     }

@@ -9,8 +9,8 @@ use engine::maintain::replicas::catch_up;
 use engine::repo::open::stores::FIRST_RESPONSE_TIMEOUT;
 use engine::repo::remedy::Remedy;
 use engine::store::client::Client;
+use engine::store::replicas::ReplicaSet;
 use engine::store::replicas::status::{ReplicaSetState, ReplicaState};
-use engine::store::replicas::{ReplicaSet, ReplicatedStore};
 use engine::text::format;
 use serde::Serialize;
 
@@ -36,25 +36,24 @@ pub fn require_all(client: &Client) -> Result<(), Failure> {
 }
 
 pub fn replica_set(client: &Client) -> Result<&Arc<ReplicaSet>, Failure> {
-    client.store().replicas().map(ReplicatedStore::replica_set).ok_or_else(no_replicas_error)
+    client.replica_set().ok_or_else(no_replicas_error)
 }
 
 /// Like [`catch_up::finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
 pub fn catch_up_briefly(client: &Client, context: &Context) {
     let timeout = Duration::from_secs(2);
     catch_up::drain_within(client, context.interrupt_flag(), timeout, timeout);
-    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
-    warn(context, client, state.as_ref());
+    warn(context, client, None);
 }
 
 /// Prints one warning per replica problem, and returns the notes collected during the run.
 pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>) -> Vec<String> {
-    let Some(replicas) = client.store().replicas() else { return Vec::new() };
-    let notes = replicas.replica_set().take_warnings();
+    let Some(set) = client.replica_set() else { return Vec::new() };
+    let notes = set.take_warnings();
     for note in &notes {
         context.output.warning(note);
     }
-    let state = state.cloned().unwrap_or_else(|| replicas.replica_set().state());
+    let state = state.cloned().unwrap_or_else(|| set.state());
     warn_of_gaps(context, client);
     for replica in state.replicas.iter().filter(|replica| replica.is_reachable && replica.state != "ok") {
         let error = replica.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
@@ -73,15 +72,13 @@ pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>)
 
 /// Warns about each unreachable replica, and says whether snapshots may be missing.
 pub fn warn_of_gaps(context: &Context, client: &Client) {
-    let Some(replicas) = client.store().replicas() else { return };
-    let gap_note =
-        if replicas.replica_set().is_incomplete() { "; newer snapshots may be missing" } else { "" };
+    let Some(set) = client.replica_set() else { return };
+    let gap_note = if set.is_incomplete() { "; newer snapshots may be missing" } else { "" };
     let unreachable_replicas = unreachable(client);
     for replica in &unreachable_replicas {
         let error = replica.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
         let queued = queued_suffix(replica);
-        let is_diverged =
-            replicas.replica_set().diverged_members().any(|(one, _)| one.spec.name == replica.name);
+        let is_diverged = set.diverged_members().any(|(one, _)| one.spec.name == replica.name);
         let state = if is_diverged { "left out" } else { "unreachable" };
         context.output.warning(&format!("replica {} is {state}{error}{queued}{gap_note}", replica.name));
     }
@@ -99,16 +96,14 @@ pub fn remedy_or_sync(client: &Client, remedy: Remedy) -> Remedy {
 }
 
 pub fn unreachable(client: &Client) -> Vec<ReplicaState> {
-    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
-    let replicas = state.map(|state| state.replicas).unwrap_or_default();
-    replicas.into_iter().filter(|replica| !replica.is_reachable).collect()
+    let replicas = client.replica_state().into_iter().flat_map(|state| state.replicas);
+    replicas.filter(|replica| !replica.is_reachable).collect()
 }
 
 /// The names of the replicas that can be read, or the location of the only store.
 pub fn reachable_names(client: &Client) -> String {
-    let Some(replicas) = client.store().replicas() else { return client.location() };
-    let reachable =
-        replicas.replica_set().state().replicas.into_iter().filter(|replica| replica.is_reachable);
+    let Some(set) = client.replica_set() else { return client.location() };
+    let reachable = set.state().replicas.into_iter().filter(|replica| replica.is_reachable);
     Vec::from_iter(reachable.map(|replica| format!("replica {}", replica.name))).join(" and ")
 }
 
@@ -131,23 +126,17 @@ pub struct WithReplicas<'a, T> {
 
 /// Ends a command that changed the repository, warning about replicas that may have missed writes.
 pub fn finish(context: &Context, client: &Client) -> CommandOutcome {
-    let state = || client.store().replicas().map(|replicas| replicas.replica_set().state());
+    let any = |is_match: fn(&ReplicaState) -> bool| {
+        client.replica_state().is_some_and(|state| state.replicas.iter().any(is_match))
+    };
     // A distant replica gets its writes in the background, or from its queue.
-    if state().iter().flat_map(|state| &state.replicas).any(|one| one.is_reachable && one.missed_objects > 0)
-    {
+    if any(|one| one.is_reachable && one.missed_objects > 0) {
         catch_up::flush_queues(client, context.interrupt_flag());
     }
-    let state = state();
-    warn(context, client, state.as_ref());
+    warn(context, client, None);
     // Unlike a backup, such a command does not catch up replicas that were already behind.
-    let has_missed_writes =
-        |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
-    match state {
-        Some(state) if state.replicas.iter().any(has_missed_writes) => {
-            CommandOutcome::Reported(ErrorKind::Degraded)
-        }
-        _ => CommandOutcome::Done,
-    }
+    let has_missed_writes = any(|one| !one.is_reachable || one.missed_objects > 0 && one.state != "ok");
+    if has_missed_writes { CommandOutcome::Reported(ErrorKind::Degraded) } else { CommandOutcome::Done }
 }
 
 /// The outcome of a successful command, considering the state of the replicas.

@@ -167,8 +167,7 @@ fn update_replica_disks(
     (client, config): (&Client, &Config),
     change: impl Fn(&Replica, &mut RotatingDisk),
 ) -> Vec<DiskRotation> {
-    let members =
-        client.store().replicas().map(|replicas| replicas.replica_set().members()).unwrap_or_default();
+    let members = client.replica_members();
     let updated = members.iter().filter_map(|member| {
         let (dir, store) = directory_of(&member.spec.url).zip(member.store())?;
         let (location, now) = (replica_key(&store.location()), context.clock.now());

@@ -9,7 +9,7 @@ use engine::store::client::Client;
 use engine::store::key::ObjectKey;
 use monitoring::health::rotation::RotationStatus;
 
-use crate::{Context, RepositoryChoice, replicas, rotation};
+use crate::{Context, RepositoryChoice, rotation};
 
 /// Records that only the replicas `holders`, with the disks that they have now, have the object `snapshot`.
 pub fn record(context: &Context, choice: &RepositoryChoice, snapshot: &ObjectKey, holders: &[String]) {
@@ -40,9 +40,8 @@ pub fn settle(
     };
     let mut absent = None;
     for mut status in rotation::rotations(context, choice) {
-        let members = replicas::replica_set(client).map(|set| set.state().replicas).unwrap_or_default();
-        let is_reachable =
-            members.iter().any(|one| Some(&one.name) == status.replica.as_ref() && one.is_reachable);
+        let mut members = client.replica_state().into_iter().flat_map(|state| state.replicas);
+        let is_reachable = members.any(|one| Some(&one.name) == status.replica.as_ref() && one.is_reachable);
         let connected = status.rotation.disks.last().map(|disk| disk.id);
         let is_here = |disk| is_reachable && disk == connected;
         status.rotation = rotation::update(context, &status.location, |all| {

@@ -140,7 +140,7 @@ fn update_replica_disks(
     repository: &Repository,
     report: &CollectReport,
 ) -> Option<String> {
-    let state = repository.client().store().replicas().map(|replicas| replicas.replica_set().state());
+    let state = repository.client().replica_state();
     let replicas = state.map(|state| state.replicas).unwrap_or_default();
     let is_purged = report.purge.is_some_and(|purge| purge.outcome == PurgeOutcome::Done);
     let command = format!("lifeboat prune --repo {}", shell(&choice.title()));

@@ -246,7 +246,7 @@ fn prune_repository(
     let document = object! { schema, dry_run, #[serde(flatten)] report: &report };
     context.output.report(&document, || summary(&report, args))?;
     let client = repository.client();
-    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
+    let state = client.replica_state();
     metrics.replicas = state.map(|state| state.replicas.iter().map(ReplicaHealth::from).collect());
     let leftovers =
         choice.map(|choice| purge::after_prune(context, choice, repository, &report)).unwrap_or_default();

@@ -383,7 +383,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     save_new_damage(context, &indexed);
     let summary = result?;
     let client = indexed.repository().client();
-    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
+    let state = client.replica_state();
     replicas::warn(context, client, state.as_ref());
     report::print_result(
         context,

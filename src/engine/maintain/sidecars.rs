@@ -173,12 +173,7 @@ impl<'a> SidecarInspector<'a> {
     /// Whether a replica on a disk has a damaged copy beside `object`. Buckets charge for reading, and are skipped.
     fn has_damaged_replica(&self, key: &ObjectKey, object: &Bytes) -> bool {
         let client = self.client();
-        let members = client
-            .store()
-            .replicas()
-            .into_iter()
-            .flat_map(|replicas| replicas.replica_set().members())
-            .enumerate();
+        let members = client.replica_members().iter().enumerate();
         let mut disks =
             members.filter(|(_, member)| member.store().is_some_and(|store| store.vault().is_none()));
         disks.any(|(at, _)| match client.with_replicas(|set| set.read_copy(at, key, object.len() as u64)) {
@@ -198,7 +193,7 @@ impl<'a> SidecarInspector<'a> {
             (differs, copies) = (differs || copy != stored, copies + 1);
             false
         });
-        let replicas = client.store().replicas().map_or(0, |replicas| replicas.replica_set().members().len());
+        let replicas = client.replica_members().len();
         (differs, copies + client.unreachable_replicas().len() >= replicas)
     }
 

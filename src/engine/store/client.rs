@@ -27,7 +27,8 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::object_cache::ObjectCache;
 use crate::store::prefetch::{Prefetch, PrefetchRequest, PrefetchResponse};
-use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::status::ReplicaSetState;
+use crate::store::replicas::{Replica, ReplicaSet, ReplicatedStore};
 use crate::store::reserve;
 use crate::store::scheme::Scheme;
 use crate::store::sidecar::file;
@@ -293,12 +294,25 @@ impl Client {
         self.block_on(self.store.delete(key))
     }
 
+    pub fn replica_set(&self) -> Option<&Arc<ReplicaSet>> {
+        self.store.replicas().map(ReplicatedStore::replica_set)
+    }
+
+    /// The replicas in their configured order; none for a single store.
+    pub fn replica_members(&self) -> &[Arc<Replica>] {
+        self.replica_set().map(|set| set.members()).unwrap_or_default()
+    }
+
+    pub fn replica_state(&self) -> Option<ReplicaSetState> {
+        self.replica_set().map(|set| set.state())
+    }
+
     /// Runs an operation on the individual replicas, if the store has several.
     pub fn with_replicas<'a, T, F: Future<Output = T> + 'a>(
         &'a self,
         work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
-        let set = self.store.replicas()?.replica_set();
+        let set = self.replica_set()?;
         self.executor.as_ref().map(|executor| executor.runtime().block_on(work(set)))
     }
 
@@ -307,13 +321,13 @@ impl Client {
         &'a self,
         work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
-        let set = self.store.replicas()?.replica_set();
+        let set = self.replica_set()?;
         self.executor.as_ref().and_then(|executor| self.block_on_interruptible(executor, work(set)))
     }
 
     /// Names of the unreachable replicas, which may hold objects that the others lack.
     pub fn unreachable_replicas(&self) -> Vec<String> {
-        let state = self.store.replicas().map(|replicas| replicas.replica_set().state());
+        let state = self.replica_state();
         let unreachable = state.into_iter().flat_map(|state| state.replicas).filter(|one| !one.is_reachable);
         unreachable.map(|one| one.name).collect()
     }

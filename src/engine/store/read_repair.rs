@@ -88,7 +88,7 @@ impl Client {
                 Some(Err(error)) if is_definite_response(&error) => check.missing.push(index),
                 Some(Err(_)) => check.unchecked.push(index),
                 None => {
-                    self.store().replicas()?.replica_set().members()[index].record_too_slow();
+                    self.replica_set()?.members()[index].record_too_slow();
                     check.unchecked.push(index);
                 }
             }
@@ -102,7 +102,7 @@ impl Client {
         let is_contested = check.is_ambiguous || (!check.unchecked.is_empty() && key.is_contested());
         let mut is_on_all_replicas = check.unchecked.is_empty() && !is_contested;
         if !is_contested {
-            let set = self.store().replicas()?.replica_set();
+            let set = self.replica_set()?;
             check.damaged.iter().for_each(|at| set.members()[*at].record_damage(key));
             check.unchecked.iter().for_each(|at| set.queue_unchecked(*at, key));
             for index in check.damaged.iter().copied().chain(check.missing) {
@@ -124,8 +124,7 @@ impl Client {
         max_bytes: u64,
         mut visit: impl FnMut(Bytes) -> bool,
     ) {
-        let replica_count =
-            self.store().replicas().map_or(0, |replicas| replicas.replica_set().members().len());
+        let replica_count = self.replica_members().len();
         for index in 0..replica_count {
             if let Some(Ok(body)) = self.with_replicas(|set| set.read_copy(index, key, max_bytes))
                 && visit(body)

@@ -1,6 +1,7 @@
 //! `lifeboat replica remove`: checks that the other replicas have everything before one is removed.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
@@ -11,7 +12,7 @@ use engine::store::client::Client;
 use engine::store::key::ObjectKey;
 use engine::store::probe;
 use engine::store::replicas::compare::{CompareDepth, ReplicaComparison, ReplicaDiff};
-use engine::store::replicas::spec;
+use engine::store::replicas::{Replica, spec};
 use engine::text::{escape, format};
 
 use crate::cli::commands::replica::{ReplicaRemoveArgs, status};
@@ -58,7 +59,7 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
             )
             .hint(format!("`lifeboat replica sync --from {}` copies them", args.name)));
         };
-        deleted = delete_all(&client, index, redundant)?;
+        deleted = delete_all(members, index, redundant)?;
     }
     if context.output.json {
         context.output.document(&object! {
@@ -113,48 +114,35 @@ fn check_redundant(
 ) -> Result<Result<ReplicaPurgePermit, Vec<String>>, Failure> {
     let set = replicas::replica_set(client)?;
     let garbage: BTreeSet<String> = comparison.replicas[index].garbage.iter().cloned().collect();
-    let mut keys_elsewhere: BTreeSet<ObjectKey> = BTreeSet::new();
-    for (other_index, replica) in comparison.replicas.iter().enumerate() {
-        if other_index != index && replica.is_reachable {
-            let listed = client
-                .with_replicas(|set| set.members()[other_index].list(""))
-                .ok_or_else(replicas::no_replicas_error)?;
-            let is_good = |key: &ObjectKey| !replica.different.iter().any(|other| other == key.as_str());
-            keys_elsewhere.extend(listed?.into_iter().map(|meta| meta.key).filter(is_good));
-        }
+    let (members, mut keys_elsewhere) = (client.replica_members(), BTreeSet::new());
+    let keys_of = |member: &Replica| {
+        let store = member.store().ok_or_else(|| unreadable_error(&member.spec.name))?;
+        Ok::<_, Failure>(Client::new(store)?.list("")?.into_iter().map(|meta| meta.key))
+    };
+    for (at, replica) in
+        comparison.replicas.iter().enumerate().filter(|(at, one)| *at != index && one.is_reachable)
+    {
+        let is_good = |key: &ObjectKey| !replica.different.iter().any(|other| other == key.as_str());
+        keys_elsewhere.extend(keys_of(&members[at])?.filter(is_good));
     }
-    let member = &set.members()[index];
-    let store = member.store().ok_or_else(|| unreadable_error(&member.spec.name))?;
-    let stored_keys = Client::new(store)?.list("")?.into_iter().map(|meta| meta.key).collect();
+    let (member, stored_keys) = (&members[index], keys_of(&members[index])?.collect());
     // Ignore objects that are queued for deletion on this replica.
     let is_elsewhere = |key: &ObjectKey| keys_elsewhere.contains(key) || member.queue.has_pending_delete(key);
     Ok(ReplicaPurgePermit::of(stored_keys, is_elsewhere, &garbage, permit))
 }
 
-/// Fails if an object written to `replica_client`, the replica `index`, appears on another replica: a link, a mount or
-/// a second host name can give one store two addresses.
-fn refuse_alias(client: &Client, index: usize, replica_client: &Client) -> Result<(), Failure> {
-    let members = replicas::replica_set(client)?.members();
-    for (_, other) in members.iter().enumerate().filter(|(other, _)| *other != index) {
+/// Empties the replica `index`, unless an object written to it appears on another: a link, a mount or a second host name
+/// can give one store two addresses.
+fn delete_all(members: &[Arc<Replica>], index: usize, permit: ReplicaPurgePermit) -> Result<u64, Failure> {
+    let name = &members[index].spec.name;
+    let client = Client::new(members[index].store().ok_or_else(|| unreadable_error(name))?)?;
+    for other in members.iter().filter(|other| other.spec.name != *name) {
         let Some(store) = other.store() else { continue };
         // A replica that does not answer may be the same store too, so its error ends the command.
-        if probe::is_same_store(replica_client, &Client::new(store)?)? {
-            let (name, other) = (&members[index].spec.name, &other.spec.name);
-            return Err(Failure::usage(format!(
-                "{name} and {other} are the same store: nothing was deleted"
-            ))
-            .hint(format!("remove {name} from the configuration")));
+        if probe::is_same_store(&client, &Client::new(store)?)? {
+            let text = format!("{name} and {} are the same store: nothing was deleted", other.spec.name);
+            return Err(Failure::usage(text).hint(format!("remove {name} from the configuration")));
         }
     }
-    Ok(())
-}
-
-fn delete_all(client: &Client, index: usize, permit: ReplicaPurgePermit) -> Result<u64, Failure> {
-    let members = replicas::replica_set(client)?.members();
-    let Some(store) = members[index].store() else {
-        return Err(Failure::new(ErrorKind::Failed, "the replica cannot be reached: nothing was deleted"));
-    };
-    let replica_client = Client::new(store)?;
-    refuse_alias(client, index, &replica_client)?;
-    Ok(permit.delete(&replica_client)?)
+    Ok(permit.delete(&client)?)
 }

@@ -28,7 +28,7 @@ use engine::store::key::ObjectKey;
 use engine::store::replicas::compare::{CompareDepth, ReplicaDiff};
 use engine::store::replicas::spec::ReplicaSetOptions;
 use engine::store::replicas::status::ReplicaState;
-use engine::store::replicas::{DEEP_SYNC_HINT, SyncContext, SyncStats};
+use engine::store::replicas::{DEEP_SYNC_HINT, Replica, SyncContext, SyncStats};
 use engine::text::{escape, format};
 use monitoring::health::record::{ReplicaHealth, RunMetrics};
 use operations::status::rotation::ensure_mounted;
@@ -42,15 +42,8 @@ struct ReplicaSyncResult {
     name: String,
     /// True if the replica now has every object.
     is_complete: bool,
-    copied_objects: u64,
-    copied_bytes: u64,
-    /// Objects copied, unverified, from the only reachable copy.
-    uncompared_objects: u64,
-    deleted_objects: u64,
-    /// Objects that the replica still lacks.
-    left_objects: u64,
-    /// The first few failures.
-    failures: Vec<String>,
+    #[serde(flatten)]
+    stats: SyncStats,
 }
 
 pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMetrics) -> CommandResult {
@@ -83,45 +76,30 @@ pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMe
     let is_source_behind = is_filled_from_stale_store(args, choice, &client, context);
     client.with_replicas(|set| set.exclude_small_mirrors());
     let mut synced = sync(args, context, &client)?;
-    let progress = || context.output.progress();
+    let (progress, interrupt) = (|| context.output.progress(), context.interrupt()?);
     let has_rival_records = || {
         let comparison =
-            heal::compare(&client, CompareDepth::Listings, &*progress(), context.interrupt_flag());
-        comparison
-            .iter()
-            .flat_map(|all| &all.replicas)
-            .flat_map(|one| &one.different)
-            .any(|key| heal::is_numbered_record(key))
+            heal::compare(&client, CompareDepth::Listings, &*progress(), interrupt).unwrap_or_default();
+        comparison.replicas.iter().flat_map(|one| &one.different).any(|key| heal::is_numbered_record(key))
     };
-    let has_failed = synced.iter().any(|one| !one.failures.is_empty());
+    let has_failed = synced.iter().any(|one| !one.stats.failures.is_empty());
     let healed = if args.deep || has_failed && has_key(choice) && has_rival_records() {
         let repository = opening::repository(context, None, Role::Restorer)?;
         // A record that has lost its name to another store's is no damage, so it is kept.
         let set_aside = &mut |key: &ObjectKey, body: &Bytes| {
             !heal::is_numbered_record(key.as_str()) || quarantine::save_body(&repository, key, body).is_ok()
         };
-        heal(
-            &repository,
-            CompareDepth::deep_if(args.deep),
-            false,
-            (&*progress(), context.interrupt()?),
-            set_aside,
-        )?
+        heal(&repository, CompareDepth::deep_if(args.deep), false, (&*progress(), interrupt), set_aside)?
     } else {
         HealReport::default()
     };
     // Reading the index repairs segments too, without a report.
     let may_be_repaired =
-        |one: &ReplicaSyncResult| !healed.repaired.is_empty() || args.deep && !one.failures.is_empty();
+        |one: &ReplicaSyncResult| !healed.repaired.is_empty() || args.deep && !one.stats.failures.is_empty();
     if synced.iter().any(|one| !one.is_complete && may_be_repaired(one)) {
         // Sync again, now that differing copies have been repaired.
         let first_pass = std::mem::replace(&mut synced, sync(args, context, &client)?);
-        for (one, earlier) in synced.iter_mut().zip(first_pass) {
-            one.copied_objects += earlier.copied_objects;
-            one.copied_bytes += earlier.copied_bytes;
-            one.uncompared_objects += earlier.uncompared_objects;
-            one.deleted_objects += earlier.deleted_objects;
-        }
+        synced.iter_mut().zip(first_pass).for_each(|(one, earlier)| one.stats.add_work(&earlier.stats));
     }
     if let Ok(config) = load_config(&client) {
         disks::record_mounts(context, choice);
@@ -138,8 +116,8 @@ pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMe
     let replica = |state: &ReplicaState| match synced.iter().find(|one| one.name == state.name) {
         Some(one) => ReplicaHealth {
             name: one.name.clone(),
-            is_up: one.failures.is_empty(),
-            missing_objects: one.left_objects,
+            is_up: one.stats.failures.is_empty(),
+            missing_objects: one.stats.remaining_objects,
         },
         None => ReplicaHealth::from(state),
     };
@@ -181,8 +159,10 @@ fn is_filled_from_stale_store(
     client: &Client,
     context: &Context,
 ) -> bool {
-    let members = replicas::replica_set(client).map(|set| set.members()).unwrap_or_default();
-    let named = members.iter().filter(|one| one.is_required() && args.names.contains(&one.spec.name));
+    let named = client
+        .replica_members()
+        .iter()
+        .filter(|one| one.is_required() && args.names.contains(&one.spec.name));
     let is_empty =
         |store: Arc<dyn Store>| !matches!(detect_contents(client, &*store), Ok(StoreContents::Repository(_)));
     if !named.filter_map(|one| one.store()).any(is_empty) || !has_key(choice) {
@@ -205,10 +185,9 @@ fn sync(
     context: &Context,
     client: &Client,
 ) -> Result<Vec<ReplicaSyncResult>, Failure> {
-    let members = replicas::replica_set(client)?.members();
-    let indices: Vec<usize> = (0..members.len())
-        .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
-        .collect();
+    let members = client.replica_members();
+    let is_named = |one: &Replica| args.names.is_empty() || args.names.contains(&one.spec.name);
+    let indices = Vec::from_iter((0..members.len()).filter(|at| is_named(&members[*at])));
     let (comparison, permit) = status::compare_with_permit(context, client, CompareDepth::Listings)?;
     let source_replicas = comparison.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
     let requested_keys = source_replicas.flat_map(|one| one.extra.iter().chain(&one.unjudged));
@@ -231,44 +210,28 @@ fn sync(
     progress.event(MonitorEvent::Stage("copying"));
     let sync_context =
         SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, deadline: None };
+    let copy =
+        || client.with_replicas(|set| set.sync(&indices, &keys_to_copy, &sync_context)).unwrap_or_default();
     if let Some(permit) = permit.as_ref().filter(|_| !garbage.is_empty()) {
-        early_stats =
-            client.with_replicas(|set| set.sync(&indices, &keys_to_copy, &sync_context)).unwrap_or_default();
+        early_stats = copy();
         if interrupt.is_set() {
             return Err(Failure::new(ErrorKind::Interrupted, "interrupted; run this again"));
         }
-        catch_up::clear_mirrors(
-            client,
-            (permit, &garbage),
-            &|one| args.names.is_empty() || args.names.contains(&one.spec.name),
-            interrupt,
-        )?;
+        catch_up::clear_mirrors(client, (permit, &garbage), &is_named, interrupt)?;
     }
     let delete =
         |at: &usize| Some(delete_records(context, client, permit.as_ref()?, &comparison.replicas[*at]));
     let deleted: Vec<u64> = indices.iter().map(|at| delete(at).unwrap_or(0)).collect();
-    let mut sync_stats = client.with_replicas(|set| set.sync(&indices, &keys_to_copy, &sync_context));
-    for (one, early) in sync_stats.iter_mut().flatten().zip(early_stats) {
-        one.copied_objects += early.copied_objects;
-        one.copied_bytes += early.copied_bytes;
-        one.uncompared_objects += early.uncompared_objects;
-        one.deleted_objects += early.deleted_objects;
-    }
+    let mut all_stats = copy();
     progress.finish();
-    let to_result = |((at, deleted), filled): ((usize, u64), SyncStats)| ReplicaSyncResult {
-        name: members[at].spec.name.clone(),
-        is_complete: copies_all_unclassified
-            && filled.remaining_objects == 0
-            && filled.failures.is_empty()
-            && !interrupt.is_set(),
-        copied_objects: filled.copied_objects,
-        copied_bytes: filled.copied_bytes,
-        uncompared_objects: filled.uncompared_objects,
-        deleted_objects: deleted + filled.deleted_objects,
-        left_objects: filled.remaining_objects,
-        failures: filled.failures,
+    all_stats.iter_mut().zip(&early_stats).for_each(|(stats, early)| stats.add_work(early));
+    let to_result = |((at, deleted), mut stats): ((&usize, u64), SyncStats)| {
+        stats.deleted_objects += deleted;
+        let is_copied = stats.remaining_objects == 0 && stats.failures.is_empty() && !interrupt.is_set();
+        let (name, is_complete) = (members[*at].spec.name.clone(), copies_all_unclassified && is_copied);
+        ReplicaSyncResult { name, is_complete, stats }
     };
-    Ok(indices.into_iter().zip(deleted).zip(sync_stats.unwrap_or_default()).map(to_result).collect())
+    Ok(indices.iter().zip(deleted).zip(all_stats).map(to_result).collect())
 }
 
 /// Deletes the records that `prune` deleted while this replica was offline; returns their number. Other hosts cannot
@@ -289,9 +252,9 @@ fn delete_records(context: &Context, client: &Client, permit: &PrunePermit, repl
 
 fn summary(args: &ReplicaSyncArgs, synced: &[&ReplicaSyncResult], healed: &HealReport) -> String {
     let mut text = String::new();
-    for result in synced {
-        let name = escape::text(&result.name);
-        let remaining_note = match result.left_objects {
+    for ReplicaSyncResult { name, stats: result, .. } in synced {
+        let name = escape::text(name);
+        let remaining_note = match result.remaining_objects {
             0 => String::new(),
             count => format!("; {} still missing", format::count(count)),
         };

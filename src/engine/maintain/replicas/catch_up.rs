@@ -42,7 +42,7 @@ const DISK_SYNC_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 /// restore on its own.
 pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Option<ReplicaSetState> {
     let client = repository.client();
-    let members = client.store().replicas()?.replica_set().members();
+    let members = client.replica_set()?.members();
     flush_queues(client, interrupt);
     // A replica that was unreachable may still have a removed slot, which must not spread. `replica sync` reports a
     // failure.
@@ -70,7 +70,7 @@ pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Opti
 
 /// Gives the required replicas what earlier backups had to store without them, so that the next one can rely on it.
 pub fn restore_quorum(client: &Client, interrupt: &Interrupt) {
-    let Some(set) = client.store().replicas().map(|replicas| replicas.replica_set()) else { return };
+    let Some(set) = client.replica_set() else { return };
     let required = || set.members().iter().filter(|one| one.is_required());
     if required().filter(|one| !one.lacks_data()).count() < set.state().write_quorum {
         drain_within(client, interrupt, Duration::ZERO, DISK_SYNC_TIMEOUT);
@@ -105,15 +105,10 @@ fn sync_selected(
     forced_keys: &BTreeSet<String>,
     interrupt: &Interrupt,
 ) {
-    let members =
-        client.store().replicas().map(|replicas| replicas.replica_set().members()).unwrap_or_default();
-    let indices = Vec::from_iter(
-        (0..members.len()).filter(|at| is_selected(&members[*at]) && members[*at].store().is_some()),
-    );
-    let until = Some(Instant::now() + DISK_SYNC_TIMEOUT);
-    let sync_context =
-        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline: until };
-    client.with_replicas_interruptible(|set| set.sync(&indices, forced_keys, &sync_context));
+    let members = client.replica_members().iter().enumerate();
+    let indices = members.filter(|(_, one)| is_selected(one) && one.store().is_some()).map(|(at, _)| at);
+    let (indices, context) = (Vec::from_iter(indices), within(DISK_SYNC_TIMEOUT, interrupt));
+    client.with_replicas_interruptible(|set| set.sync(&indices, forced_keys, &context));
 }
 
 /// To be called before anything is forgotten or deleted. Syncs the disk mirrors, and excludes any that still lacks
@@ -121,31 +116,26 @@ fn sync_selected(
 pub fn prepare_for_deletion(client: &Client, interrupt: &Interrupt) {
     restore_quorum(client, interrupt);
     sync_mirrors(client, interrupt);
-    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
-    for mirror in members.filter(|one| one.is_disk_mirror() && one.store().is_some()) {
-        if mirror.is_missing_data.load(Ordering::Relaxed) {
-            mirror.exclude(
-                "it is missing newer data, so its older snapshots are kept; run `lifeboat replica sync`"
-                    .into(),
-            );
-        }
-    }
+    let mirrors = client.replica_members().iter().filter(|one| one.is_disk_mirror() && one.store().is_some());
+    let why = "it is missing newer data, so its older snapshots are kept; run `lifeboat replica sync`";
+    mirrors.filter(|one| one.is_missing_data.load(Ordering::Relaxed)).for_each(|one| one.exclude(why.into()));
 }
 
 /// Copies missing objects to the disk mirrors. Returns false if any mirror is still incomplete.
 pub fn sync_mirrors(client: &Client, interrupt: &Interrupt) -> bool {
     sync_disks(client, |one| !one.is_required(), interrupt);
-    let mut members =
-        client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
-    members.all(|one| one.unqueued_missing_count.load(Ordering::Relaxed) == 0)
+    client.replica_members().iter().all(|one| one.unqueued_missing_count.load(Ordering::Relaxed) == 0)
 }
 
 /// Copies missing objects to the `is_selected` disk replicas. Returns the keys that only mirrors have.
 fn sync_disks(client: &Client, is_selected: fn(&Replica) -> bool, interrupt: &Interrupt) -> BTreeSet<String> {
-    let until = Some(Instant::now() + DISK_SYNC_TIMEOUT);
-    let sync_context =
-        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline: until };
-    client.with_replicas_interruptible(|set| set.sync_disks(is_selected, &sync_context)).unwrap_or_default()
+    let context = within(DISK_SYNC_TIMEOUT, interrupt);
+    client.with_replicas_interruptible(|set| set.sync_disks(is_selected, &context)).unwrap_or_default()
+}
+
+fn within(timeout: Duration, interrupt: &Interrupt) -> SyncContext<'_> {
+    let deadline = Some(Instant::now() + timeout);
+    SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline }
 }
 
 /// Of the `keys` that only mirrors have, copies those that snapshots need to the required replicas, which were down when
@@ -161,12 +151,8 @@ fn settle_mirror_only(
         sync_selected(repository.client(), Replica::is_required, &needed, interrupt);
     }
     let Some(permit) = &needs.permit else { return Ok(()) };
-    Ok(clear_mirrors(
-        repository.client(),
-        (permit, &needs.keys_with(ObjectNeed::Garbage)),
-        &|_| true,
-        interrupt,
-    )?)
+    let garbage = needs.keys_with(ObjectNeed::Garbage);
+    Ok(clear_mirrors(repository.client(), (permit, &garbage), &|_| true, interrupt)?)
 }
 
 /// Deletes `garbage` from the `is_selected` mirrors on disks alone. A running backup may be about to store some of it on the
@@ -177,18 +163,12 @@ pub fn clear_mirrors(
     is_selected: &dyn Fn(&Replica) -> bool,
     interrupt: &Interrupt,
 ) -> Result<(), StoreError> {
-    let Some(replicas) = client.store().replicas() else { return Ok(()) };
     let garbage = garbage.iter().flat_map(ObjectKey::new);
     // Delete a snapshot before its data, and before the decision that hides it.
     let (snapshots, other_keys): (Vec<ObjectKey>, Vec<ObjectKey>) =
         garbage.partition(|key| key.kind() == ObjectKind::Snapshot);
-    for mirror in replicas
-        .replica_set()
-        .members()
-        .iter()
-        .filter(|one| one.is_disk_mirror() && is_selected(one))
-        .filter_map(|one| one.store())
-    {
+    let mirrors = client.replica_members().iter().filter(|one| one.is_disk_mirror() && is_selected(one));
+    for mirror in mirrors.filter_map(|one| one.store()) {
         let mirror = Client::new(mirror)?.with_interrupt(interrupt);
         permit.delete(&mirror, &snapshots).and_then(|()| permit.delete(&mirror, &other_keys))?;
     }
@@ -209,7 +189,7 @@ pub fn flush_queues(client: &Client, interrupt: &Interrupt) {
 }
 
 fn state(client: &Client) -> Option<ReplicaSetState> {
-    let set = client.store().replicas()?.replica_set();
+    let set = client.replica_set()?;
     let count = || {
         let keys = client.with_replicas(|set| set.list_under_replicated()).unwrap_or_default();
         let undeleted = || {
@@ -218,12 +198,8 @@ fn state(client: &Client) -> Option<ReplicaSetState> {
         };
         if keys.is_empty() { 0 } else { undeleted().map_or(keys.len(), |undeleted| undeleted.len()) }
     };
-    if count() > 0 {
-        thread::sleep(COMMIT_GRACE);
-        set.record_under_replicated(count());
-    } else {
-        set.record_under_replicated(0);
-    }
+    let recount = (count() > 0).then(|| thread::sleep(COMMIT_GRACE)).map(|()| count());
+    set.record_under_replicated(recount.unwrap_or(0));
     Some(set.state())
 }
 
@@ -234,12 +210,9 @@ pub fn drain_within(
     settle_timeout: Duration,
     drain_timeout: Duration,
 ) {
-    let Some(set) = client.store().replicas().map(|replicas| replicas.replica_set()) else { return };
     client.with_replicas_interruptible(|set| set.await_background_writes(settle_timeout));
-    let until = Some(Instant::now() + drain_timeout);
-    let sync_context =
-        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline: until };
-    for (at, member) in set.members().iter().enumerate() {
+    let sync_context = within(drain_timeout, interrupt);
+    for (at, member) in client.replica_members().iter().enumerate() {
         // A replica that still stalls or fails is left to `replica sync` and the next backup.
         let is_healthy =
             member.state() == BreakerState::Closed && member.background_writes.load(Ordering::SeqCst) == 0;

@@ -19,12 +19,7 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::compare::{CompareDepth, ReplicaComparison};
 
-/// Why an object could not be repaired.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum HealFailure {
-    AllDamaged,
-    Other(&'static str),
-}
+const ALL_DAMAGED: &str = "all copies are damaged";
 
 /// An object that could not be repaired.
 #[derive(Serialize)]
@@ -73,19 +68,15 @@ pub fn heal(
             false if spares.contains(body) => CopyValidity::Valid,
             false => CopyValidity::Invalid,
         };
-        match good_copy(client, &key, &verify).and_then(|good| {
-            if is_dry_run {
-                Ok(())
-            } else {
-                replace_copies(client, &key, &good, quarantine).map_err(HealFailure::Other)
-            }
-        }) {
+        let replace =
+            |good| if is_dry_run { Ok(()) } else { replace_copies(client, &key, &good, quarantine) };
+        match good_copy(client, &key, &verify).and_then(replace) {
             Ok(()) => report.repaired.push(name.clone()),
-            Err(failure) => {
-                let why = if let HealFailure::Other(why) = failure { why } else { "all copies are damaged" };
-                let is_lost = failure == HealFailure::AllDamaged;
-                report.unrepaired.push(UnrepairedObject { key: name.clone(), why, is_lost });
-            }
+            Err(why) => report.unrepaired.push(UnrepairedObject {
+                key: name.clone(),
+                why,
+                is_lost: why == ALL_DAMAGED,
+            }),
         }
     }
     Ok(report)
@@ -125,7 +116,7 @@ fn good_copy(
     client: &Client,
     key: &ObjectKey,
     verify: &dyn Fn(&Bytes) -> CopyValidity,
-) -> Result<Bytes, HealFailure> {
+) -> Result<Bytes, &'static str> {
     let mut copies: Vec<Bytes> = Vec::new();
     client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
         copies.push(body);
@@ -146,14 +137,14 @@ fn good_copy(
             Some(most) => most,
             None if good.iter().all(|body| body == first) || is_numbered_record(key.as_str()) => first,
             None => {
-                return Err(HealFailure::Other("several valid copies differ, and none has a majority"));
+                return Err("several valid copies differ, and none has a majority");
             }
         },
         // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
         None if verdicts.contains(&CopyValidity::Unknown) => {
-            return Err(HealFailure::Other("this key cannot verify the copies; use a restorer's key"));
+            return Err("this key cannot verify the copies; use a restorer's key");
         }
-        None => return Err(HealFailure::AllDamaged),
+        None => return Err(ALL_DAMAGED),
     };
     Ok(Bytes::clone(chosen))
 }

@@ -119,7 +119,7 @@ pub fn reconcile(
     let copy = |is_wanted: &dyn Fn(&ObjectKey) -> bool| {
         transfer_some((other, client), ExistingObjects::Skip, is_wanted, context.monitor).map(drop)
     };
-    let replica_set = client.store().replicas().map(|replicas| replicas.replica_set());
+    let replica_set = client.replica_set();
     replica_set.inspect(|set| set.require_all());
     let theirs = MergeSide::read(other, keyring)?;
     if theirs.epoch().removed_keys().any(|key| *key == keyring.signing_key().public()) {

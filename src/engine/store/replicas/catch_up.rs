@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use serde::Serialize;
 use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
@@ -55,15 +56,27 @@ impl SyncContext<'_> {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SyncStats {
     pub copied_objects: u64,
     pub copied_bytes: u64,
     /// Objects copied from the only reachable copy, so any damage went undetected.
     pub uncompared_objects: u64,
     pub deleted_objects: u64,
+    #[serde(rename = "left_objects")]
     pub remaining_objects: u64,
+    /// The first few failures.
     pub failures: Vec<String>,
+}
+
+impl SyncStats {
+    /// Adds the work of an `earlier` pass, whose failures this one has repeated or overcome.
+    pub fn add_work(&mut self, earlier: &Self) {
+        self.copied_objects += earlier.copied_objects;
+        self.copied_bytes += earlier.copied_bytes;
+        self.uncompared_objects += earlier.uncompared_objects;
+        self.deleted_objects += earlier.deleted_objects;
+    }
 }
 
 impl ReplicaSet {

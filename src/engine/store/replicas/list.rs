@@ -12,6 +12,7 @@ use crate::store::error::StoreError;
 use crate::store::key::{ObjectKey, check_prefix};
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::compare::most_common;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::replica::{ListResult, Replica};
 
@@ -168,8 +169,7 @@ impl ReplicaSet {
 
 /// Merges metadata using the most common size. The larger wins a tie, because damage usually truncates.
 fn merge_metadata(metas: Vec<ObjectMeta>) -> Option<ObjectMeta> {
-    let count = |size: u64| metas.iter().filter(|meta| meta.size == size).count();
-    let size = metas.iter().map(|meta| (count(meta.size), meta.size)).max()?.1;
+    let size = most_common(metas.iter().map(|meta| meta.size))?;
     let modified = metas.iter().filter_map(|meta| meta.modified).min();
     let key = metas.into_iter().next()?.key;
     Some(ObjectMeta { key, size, modified })
