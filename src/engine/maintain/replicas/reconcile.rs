@@ -119,8 +119,7 @@ pub fn reconcile(
     let copy = |is_wanted: &dyn Fn(&ObjectKey) -> bool| {
         transfer_some((other, client), ExistingObjects::Skip, is_wanted, context.monitor).map(drop)
     };
-    let replica_set = client.replica_set();
-    replica_set.inspect(|set| set.require_all());
+    client.replica_set().inspect(|set| set.require_all());
     let theirs = MergeSide::read(other, keyring)?;
     if theirs.epoch().removed_keys().any(|key| *key == keyring.signing_key().public()) {
         return Err(ReconcileError::Revoked);
@@ -143,8 +142,6 @@ pub fn reconcile(
     let ours = MergeSide::read(client, keyring)?;
     segments::copy_rows(&source, &target, &secure_data(&ours)?)?;
     copy(&|key| key.kind() == ObjectKind::Decision)?;
-    // They may name packs that are needed again.
-    replica_set.inspect(|set| set.drop_queued_deletions(|_| true));
     let merge = Merge::of(&ours, &theirs);
     merge.write(client, keyring, &fence, context.now)?;
     let secured = Vec::from_iter(merge.arriving.iter().map(|entry| entry.id));

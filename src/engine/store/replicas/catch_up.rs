@@ -90,7 +90,7 @@ impl ReplicaSet {
         if member.is_disk_mirror()
             && member.queue.entries().keys().any(|key| key.kind().properties().may_use_reserve)
         {
-            self.copy_before_deleting(index, context, &mut stats).await;
+            self.copy_before_decisions(index, context, &mut stats).await;
         }
         let entries = member.queue.entries();
         if member.store().is_none() || entries.is_empty() {
@@ -100,8 +100,7 @@ impl ReplicaSet {
         let keys = |task| {
             entries.iter().filter(move |(_, entry)| entry.operation == task).map(|(key, _)| key.clone())
         };
-        for key in keys(MissedOperation::Delete).filter(self.may_replay_deletion(member)).collect::<Vec<_>>()
-        {
+        for key in keys(MissedOperation::Delete) {
             if context.should_stop() {
                 break;
             }

@@ -3,7 +3,7 @@
 //! A queue records what a location has missed, but the disk there may have been swapped or rolled back. Buckets and
 //! `lifeboat serve` are left to `replica sync`: a host may lack permission to copy what others have written.
 //!
-//! A mirror with no room for newer snapshots must not receive the deletions of older ones: it would have none left.
+//! A mirror with no room for newer snapshots must not receive the decisions that forget older ones: it would have none left.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl ReplicaSet {
         for index in disks.iter().copied().filter(|at| self.members[*at].store().is_some()) {
             let (member, mut missing) = (&self.members[index], self.missing_keys(&inventory, index));
             if !missing.is_empty() && member.state() == BreakerState::Closed {
-                // A full disk has failed in this run, so the deletions that would make room are still queued.
+                // A disk that has failed earlier in this run was left out when the queues were drained.
                 if member.is_disk_mirror() && self.drain_queue(index, context).await.copied_objects > 0 {
                     inventory = self.list_healthy().await;
                     if inventory.listings[index].is_ok() {
@@ -93,8 +93,8 @@ impl ReplicaSet {
             .collect()
     }
 
-    /// Copies new data to the mirror `index` before old data is deleted there, as far as it has room for both.
-    pub(super) async fn copy_before_deleting(
+    /// Copies new data to the mirror `index` before the queued records that hide its old snapshots, as far as it has room.
+    pub(super) async fn copy_before_decisions(
         self: &Arc<Self>,
         index: usize,
         context: &SyncContext<'_>,
@@ -105,12 +105,12 @@ impl ReplicaSet {
         if self.members[index].store().is_some() {
             self.copy_all(index, self.missing_keys(&inventory, index).into_iter().collect(), context, stats)
                 .await;
-            // They are tried again after the deletions.
+            // They are tried again with the queue.
             stats.failures.truncate(failures_before);
         }
     }
 
-    /// Excludes each local mirror that is too small for the repository, even after its pending deletions.
+    /// Excludes each local mirror that is too small for the repository, even without its garbage.
     pub async fn exclude_small_mirrors(&self) {
         if self
             .members

@@ -99,10 +99,6 @@ impl ReplicaSet {
             let responders = self.members.iter().zip(&responses).filter(|(_, answer)| has_responded(answer));
             return (responders.map(|(member, _)| Arc::clone(member)).collect(), None);
         };
-        let has_repository = |(member, id): (&Arc<Replica>, &Option<String>)| {
-            member.is_required() && id.as_ref() == Some(&majority_id)
-        };
-        let is_outage = !self.members.iter().zip(&repository_ids).any(has_repository);
         let is_usual = |body: &&Bytes| (identity_object.parse_id)(body).as_ref() == Some(&majority_id);
         let identity = responses.iter().flatten().flatten().find(is_usual).cloned().unwrap_or_default();
         let (mut unverified, mut late) = (Vec::new(), Vec::new());
@@ -129,9 +125,6 @@ impl ReplicaSet {
             }
         }
         self.admit(identity_object, &identity, None).await;
-        if is_outage {
-            self.drop_deletions_of_lagging_mirrors();
-        }
         for (member, store) in late {
             let (set, object) = (Arc::clone(self), identity_object.clone());
             tokio::spawn(readmit_on_response(set, member, store, object, identity.clone()));

@@ -29,8 +29,8 @@
 //! A backup goes on below the write quorum, and then fails; see `outage`. A replica that has another history
 //! than the others is left out; see `handshake`.
 //!
-//! A delete is acknowledged by Q replicas. This host then no longer sees the object, but a replica that
-//! missed the delete may still show it to other hosts until its queue is drained.
+//! A delete is acknowledged by Q replicas. This host then no longer sees the object, unless a mirror
+//! has missed the delete. A required replica that missed it may still show it to other hosts until its queue is drained.
 //!
 //! Deliberately left out: erasure coding, consensus beyond one decision per key, and clocks.
 
@@ -141,12 +141,8 @@ impl ReplicatedStore {
         let piece_permits = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
         let mut members = Vec::new();
         for (OpenedReplica { spec, store }, number) in replicas.into_iter().zip(0u64..) {
-            let queue = match queue_dir {
-                Some(directory) => {
-                    ReplicaQueue::open(directory, &spec.name).map_err(ReplicaSetError::Queue)?
-                }
-                None => ReplicaQueue::in_memory(),
-            };
+            let queue = queue_dir.map(|directory| ReplicaQueue::open(directory, &spec.name, spec.role));
+            let queue = queue.transpose().map_err(ReplicaSetError::Queue)?.unwrap_or_default();
             let seed = mix(number ^ u64::from(std::process::id()) << 8);
             members.push(Arc::new(Replica::new(spec, store, queue, options.timeouts, seed)));
         }

@@ -3,9 +3,6 @@
 //! Its objects are queued for the others, but not acknowledged: the backup still fails. If a prune misses its snapshot,
 //! the replica that has it is left out until the two histories are reconciled.
 //! Contested keys and decisions always need the quorum.
-//!
-//! A mirror that has missed writes then holds an older state of the repository, and perhaps the only one. Its queued
-//! deletions belong to the newer state, and would take its index, its epoch's lists and its packs.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +10,6 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::replicas::remove::is_always_safe_to_delete;
 use crate::store::replicas::{Replica, ReplicaSet};
 
 #[derive(Debug, Default)]
@@ -68,35 +64,9 @@ impl ReplicaSet {
         };
         self.members.iter().enumerate().filter(has_all).map(|(_, member)| member.spec.name.clone()).collect()
     }
-
-    /// Tells which deletions may be replayed on `member` now. The required replicas may have failed during this run.
-    pub(super) fn may_replay_deletion(&self, member: &Replica) -> impl Fn(&ObjectKey) -> bool + use<> {
-        let is_outage = self.required_members().all(|one| one.store().is_none() || !one.is_participating());
-        let keeps_its_state = is_outage && member.is_lagging_mirror();
-        move |key| !keeps_its_state || is_always_safe_to_delete(key)
-    }
-
-    /// For a run that begins without any required replica. Queued deletions hide their objects, and would later take packs
-    /// that a backup has relied on meanwhile.
-    pub(super) fn drop_deletions_of_lagging_mirrors(&self) {
-        self.drop_queued_deletions(Replica::is_lagging_mirror);
-    }
-
-    /// Leaves the selected replicas as if another machine had pruned: the next sync finds out what is garbage.
-    pub(crate) fn drop_queued_deletions(&self, is_selected: fn(&Replica) -> bool) {
-        for member in self.members.iter().filter(|member| is_selected(member)) {
-            if let Err(error) = member.queue.drop_deletions(|key| !is_always_safe_to_delete(key)) {
-                self.warn(format!("cannot write the queue of replica {}: {error}", member.spec.name));
-            }
-        }
-    }
 }
 
 impl Replica {
-    fn is_lagging_mirror(&self) -> bool {
-        !self.is_required() && self.store().is_some() && self.queue.has_pending_put(|_| true)
-    }
-
     /// Whether a pack or an index segment is queued for it, so that a snapshot on it alone may be incomplete.
     pub(crate) fn lacks_data(&self) -> bool {
         self.queue.has_pending_put(|key| [ObjectKind::Pack, ObjectKind::Segment].contains(&key.kind()))

@@ -15,6 +15,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::base::time::Clock as _;
 use crate::store::key::ObjectKey;
+use crate::store::kind::ObjectKind;
+use crate::store::replicas::spec::ReplicaRole;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, sync_dir};
@@ -47,22 +49,19 @@ impl QueueEntry {
 }
 
 /// The queue of one replica, shared by the processes of this machine.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ReplicaQueue {
+    role: ReplicaRole,
     /// `None` for an in-memory queue.
     path: Option<PathBuf>,
     pending: Mutex<BTreeMap<ObjectKey, QueueEntry>>,
 }
 
 impl ReplicaQueue {
-    pub(crate) fn in_memory() -> Self {
-        Self { path: None, pending: Mutex::default() }
-    }
-
     /// The queue of replica `name` in `directory`, which is created if necessary.
-    pub(crate) fn open(directory: &Path, name: &str) -> SysResult<Self> {
+    pub(crate) fn open(directory: &Path, name: &str, role: ReplicaRole) -> SysResult<Self> {
         create_private_dir(directory)?;
-        let queue = Self { path: Some(directory.join(format!("{name}.queue"))), pending: Mutex::default() };
+        let queue = Self { role, path: Some(directory.join(format!("{name}.queue"))), ..Self::default() };
         queue.reload()?;
         Ok(queue)
     }
@@ -82,16 +81,6 @@ impl ReplicaQueue {
             return Ok(());
         }
         self.append(&format!("end 0 {key}"))
-    }
-
-    /// Removes the queued deletions of the keys that `is_match`, with one write.
-    pub(super) fn drop_deletions(&self, is_match: impl Fn(&ObjectKey) -> bool) -> SysResult<()> {
-        let is_dropped = |key: &ObjectKey, entry: &mut QueueEntry| {
-            entry.operation == MissedOperation::Delete && is_match(key)
-        };
-        let lines =
-            Vec::from_iter(self.pending().extract_if(.., is_dropped).map(|(key, _)| format!("end 0 {key}")));
-        if lines.is_empty() { Ok(()) } else { self.append(&lines.join(" .\n")) }
     }
 
     pub(crate) fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
@@ -129,7 +118,13 @@ impl ReplicaQueue {
             Err(error) if error.is_not_found() => Vec::new(),
             Err(error) => return Err(error),
         };
-        let (entries, line_count) = parse(&text);
+        let (mut entries, line_count) = parse(&text);
+        // Release 0.4 has queued every deletion for mirrors too; see `remove`.
+        entries.retain(|key, entry| {
+            let is_record =
+                matches!(key.kind(), ObjectKind::Slot | ObjectKind::Session | ObjectKind::Decision);
+            is_record || entry.operation == MissedOperation::Put || self.role == ReplicaRole::Required
+        });
         if line_count > entries.len() * 2 + SLACK_LINES || (entries.is_empty() && line_count > 0) {
             let line = |(key, entry): (&ObjectKey, &QueueEntry)| format!("\n{} .", entry.journal_line(key));
             atomic_write(path, entries.iter().map(line).collect::<String>().as_bytes())?;
@@ -197,19 +192,21 @@ fn parse(text: &[u8]) -> (BTreeMap<ObjectKey, QueueEntry>, usize) {
 mod tests {
     use super::*;
     use crate::store::contract::key;
-    use crate::store::kind::ObjectKind;
+
+    fn open(dir: &tempfile::TempDir) -> ReplicaQueue {
+        ReplicaQueue::open(dir.path(), "r", ReplicaRole::Required).unwrap()
+    }
 
     #[test]
     fn entries_outlive_the_process_and_are_shared_between_processes() {
         let dir = tempfile::tempdir().unwrap();
-        let (one, two) =
-            (ReplicaQueue::open(dir.path(), "r").unwrap(), ReplicaQueue::open(dir.path(), "r").unwrap());
+        let (one, two) = (open(&dir), open(&dir));
         one.add(&key("packs/00/a"), MissedOperation::Put).unwrap();
         two.add(&key("sessions/b"), MissedOperation::Delete).unwrap();
         one.add(&key("packs/00/c"), MissedOperation::Put).unwrap();
         one.mark_done(&key("packs/00/c")).unwrap();
         drop(one);
-        let again = ReplicaQueue::open(dir.path(), "r").unwrap();
+        let again = open(&dir);
         assert_eq!(again.entries().into_keys().collect::<Vec<_>>(), [key("packs/00/a"), key("sessions/b")]);
         assert!(
             again.has_pending_delete(&key("sessions/b")) && !again.has_pending_delete(&key("packs/00/a"))
@@ -219,16 +216,12 @@ mod tests {
     }
 
     #[test]
-    fn dropped_deletions_stay_dropped_and_the_rest_stays_queued() {
+    fn a_mirror_ignores_the_deletions_of_data_that_an_earlier_release_has_queued() {
         let dir = tempfile::tempdir().unwrap();
-        let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
-        for name in ["packs/00/a", "packs/00/b", "sessions/c"] {
-            queue.add(&key(name), MissedOperation::Delete).unwrap();
-        }
-        queue.add(&key("packs/00/d"), MissedOperation::Put).unwrap();
-        queue.drop_deletions(|key| key.kind() == ObjectKind::Pack).unwrap();
-        assert_eq!(Vec::from_iter(queue.entries().into_keys()), [key("packs/00/d"), key("sessions/c")]);
-        assert_eq!(ReplicaQueue::open(dir.path(), "r").unwrap().entries(), queue.entries());
+        std::fs::write(dir.path().join("r.queue"), "del 1 packs/00/a .\ndel 1 sessions/c .\nput 1 index/d .")
+            .unwrap();
+        let queue = ReplicaQueue::open(dir.path(), "r", ReplicaRole::Mirror).unwrap();
+        assert_eq!(Vec::from_iter(queue.entries().into_keys()), [key("index/d"), key("sessions/c")]);
     }
 
     #[test]
@@ -238,9 +231,9 @@ mod tests {
         let whole = "\nput 1 packs/00/a .\ndel 2 packs/00/b .\nend 0 packs/00/a .";
         for cut in 0..=whole.len() {
             std::fs::write(&path, &whole[..cut]).unwrap();
-            let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
+            let queue = open(&dir);
             queue.add(&key("packs/00/new"), MissedOperation::Put).unwrap();
-            let entries = ReplicaQueue::open(dir.path(), "r").unwrap().entries();
+            let entries = open(&dir).entries();
             assert!(entries.contains_key(&key("packs/00/new")), "{cut}");
             let put_whole = (19..whole.len()).contains(&cut);
             assert_eq!(entries.contains_key(&key("packs/00/a")), put_whole, "{cut}");
@@ -251,7 +244,7 @@ mod tests {
     #[test]
     fn history_is_written_away() {
         let dir = tempfile::tempdir().unwrap();
-        let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
+        let queue = open(&dir);
         for n in 0..20 {
             queue.add(&key(&format!("packs/00/{n}")), MissedOperation::Put).unwrap();
             queue.mark_done(&key(&format!("packs/00/{n}"))).unwrap();

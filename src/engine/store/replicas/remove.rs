@@ -1,4 +1,7 @@
-//! Deletes from all replicas, acknowledged by the quorum. Deletions that a replica misses are queued.
+//! Deletes from all replicas, acknowledged by the quorum. Deletions that a required replica misses are queued.
+//!
+//! A mirror that misses a prune keeps an older state of the repository, which may become the only one. So it loses no data
+//! through its queue: `maintain::needs` finds its garbage, once it has caught up.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +22,7 @@ use crate::store::replicas::queue::MissedOperation;
 const GRACE: Duration = Duration::from_millis(500);
 
 /// Whether no snapshot depends on `key`, whatever the replicas that do not respond may hold.
-pub(super) fn is_always_safe_to_delete(key: &ObjectKey) -> bool {
+fn is_always_safe_to_delete(key: &ObjectKey) -> bool {
     [ObjectKind::Slot, ObjectKind::Session].contains(&key.kind())
 }
 
@@ -67,9 +70,13 @@ impl ReplicaSet {
         // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
         let always_queues = key.kind() == ObjectKind::Session;
         if removed_count >= self.write_quorum() || always_queues {
-            failures
-                .iter()
-                .for_each(|(at, _)| self.record_missed(&self.members[*at], key, MissedOperation::Delete));
+            for member in failures.iter().map(|(at, _)| &self.members[*at]) {
+                if member.is_required() || is_always_safe_to_delete(key) {
+                    self.record_missed(member, key, MissedOperation::Delete);
+                } else {
+                    self.record_caught_up(member, key);
+                }
+            }
         }
         if removed_count < self.write_quorum() {
             let errors: Vec<String> = failures
