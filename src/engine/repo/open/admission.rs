@@ -18,6 +18,7 @@ use crate::repo::validity::epoch_store::EpochError;
 use crate::repo::validity::standing::{Standing, StoreHistory, standing};
 use crate::store::client::Client;
 use crate::store::replicas::handshake::{Admission, Applicant};
+use crate::store::replicas::timeout_message;
 
 /// Maximum attempts at a comparison, whose lists a prune may delete meanwhile.
 const ATTEMPTS_MAX: usize = 3;
@@ -41,9 +42,7 @@ pub(crate) fn judge(config: &Bytes, applicants: &[Applicant]) -> Vec<Admission> 
     let settle = |(verdict, applicant): (Result<Admission, Option<EpochError>>, &Applicant)| match verdict {
         Ok(admission) => admission,
         Err(Some(error)) => Admission::Unknown(chain(&error)),
-        Err(None) => {
-            Admission::Unknown(format!("it did not respond within {} s", applicant.timeout.as_secs()))
-        }
+        Err(None) => Admission::Unknown(timeout_message(applicant.timeout)),
     };
     verdicts.into_iter().zip(applicants).map(settle).collect()
 }

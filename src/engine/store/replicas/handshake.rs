@@ -17,10 +17,9 @@ use crate::base::error_kind::chain;
 use crate::store::Store;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
-use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
-use crate::store::replicas::replica::{DivergedStore, Replica, is_definite_response};
+use crate::store::replicas::replica::{DivergedStore, Replica, is_definite_response, timeout_message};
 use crate::store::scheme::Scheme;
 
 /// How long to wait for the other replicas after the first has responded.
@@ -180,17 +179,13 @@ impl ReplicaSet {
             .for_each(|(member, store)| member.include(store));
     }
 
-    /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it. A listing would
-    /// wait minutes for it. Disks are kept: they are synced next, and on a slow link the response queues behind their
+    /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it, so that
+    /// nothing waits for it. Disks are kept: they are synced next, and on a slow link the response queues behind their
     /// data.
     pub(crate) async fn exclude_unresponsive(&self) {
-        let Ok(key) = ObjectKey::new(ObjectKind::Config.prefix()) else { return };
         for member in self.members.iter().filter(|one| !one.is_disk() && !one.queue.is_empty()) {
-            let is_needed = member.is_required() && self.count_available() <= self.write_quorum();
-            let Some(store) = member.store().filter(|_| !is_needed) else { continue };
-            let timeout = member.read_timeout(0) / 2;
-            if tokio::time::timeout(timeout, store.stat(&key)).await.is_err() {
-                member.exclude(timeout_message(timeout));
+            if !member.is_required() || self.count_available() > self.write_quorum() {
+                member.responds_within(member.read_timeout(0) / 2).await;
             }
         }
     }
@@ -219,10 +214,6 @@ impl ReplicaSet {
 /// The reason for excluding a replica that contains no repository.
 pub(crate) fn no_repository_message(name: &str) -> String {
     format!("it contains no repository; mount it, or populate it with `lifeboat replica sync {name}`")
-}
-
-fn timeout_message(timeout: Duration) -> String {
-    format!("it did not respond within {} s", timeout.as_secs())
 }
 
 /// Readmits a slow replica once it has shown that it holds the repository of `identity`, with the same history.

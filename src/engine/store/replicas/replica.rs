@@ -3,6 +3,7 @@
 //! All requests go through [`Replica::request`], which applies a timeout, measures speed and updates the breaker.
 
 use std::collections::HashSet;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
@@ -316,8 +317,28 @@ impl Replica {
         }
     }
 
+    /// A long listing may take minutes, so a mirror has to show meanwhile that it does not hang.
     pub async fn list(&self, prefix: &str) -> ListResult {
-        self.request(self.timeouts.list_timeout, None, |store| async move { store.list(prefix).await }).await
+        let request = |store: Arc<dyn Store>| async move { store.list(prefix).await };
+        let mut listing = pin!(self.request(self.timeouts.list_timeout, None, request));
+        loop {
+            if let Ok(listed) = tokio::time::timeout(self.timeouts.read_timeout / 2, &mut listing).await {
+                return listed;
+            }
+            let is_idle_mirror = !self.is_required() && self.background_writes.load(Ordering::SeqCst) == 0;
+            if is_idle_mirror && !self.responds_within(self.timeouts.mirror_listing()).await {
+                return Err(self.excluded_error());
+            }
+        }
+    }
+
+    /// Sends a small request, and excludes the replica unless it responds in time.
+    pub(super) async fn responds_within(&self, timeout: Duration) -> bool {
+        let (Some(store), Ok(key)) = (self.store(), ObjectKey::new(ObjectKind::Config.prefix())) else {
+            return false;
+        };
+        let response = tokio::time::timeout(timeout, store.stat(&key)).await;
+        response.inspect_err(|_| self.exclude(timeout_message(timeout))).is_ok()
     }
 
     /// Records that a write to this replica continues in the background.
@@ -358,6 +379,10 @@ impl Replica {
     fn metrics(&self) -> MutexGuard<'_, ReplicaMetrics> {
         self.metrics.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+pub(crate) fn timeout_message(timeout: Duration) -> String {
+    format!("it did not respond within {} s", timeout.as_secs())
 }
 
 /// Whether the error shows that the replica responded.

@@ -72,3 +72,20 @@ fn a_replica_that_stalls_holds_up_no_delete_and_is_brought_up_to_date_later() {
     assert_eq!(drain(&client), 0);
     assert!(memories[2].is_empty());
 }
+
+#[test]
+fn a_listing_gives_up_a_mirror_that_hangs_and_waits_for_one_that_is_slow() {
+    use crate::store::replicas::spec::{ReplicaRole, ReplicaTimeouts};
+
+    for (round_trip, is_listed) in [(1200, true), (600_000, false)] {
+        let (_, mut stores) = memories(2);
+        slow_down(&mut stores[1], round_trip);
+        let mut replicas = opened(stores);
+        replicas[1].spec.role = ReplicaRole::Mirror;
+        let timeouts = ReplicaTimeouts { read_timeout: Duration::from_secs(2), ..Default::default() };
+        let set = ReplicatedStore::new(replicas, ReplicaSetOptions { timeouts, ..Default::default() }, None);
+        let client = Client::new(Arc::new(set.unwrap())).unwrap();
+        let listed = client.with_replicas(|set| set.members()[1].list("")).unwrap();
+        assert_eq!((listed.is_ok(), client.replica_members()[1].store().is_some()), (is_listed, is_listed));
+    }
+}
