@@ -225,7 +225,11 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
         && context.global.as_of.is_none()
         && !context.has_lost_snapshots.get();
     let doubt = || {
-        let behind = why_behind(repository, chosen).map(|reason| ("is behind", reason));
+        let behind = match freshness::absent_after(repository, chosen) {
+            Ok(Some(absent)) => Some(("is behind", format!("it lacks {absent}"))),
+            Ok(None) => why_behind(repository, chosen).map(|reason| ("is behind", reason)),
+            Err(error) => Some(("may be behind", format!("its newest snapshots cannot be listed: {error}"))),
+        };
         behind.or_else(|| Some(("may be behind", what_may_be_newer(context, repository, chosen)?)))
     };
     if let Some((state, reason)) = is_judged.then(doubt).flatten() {
@@ -247,11 +251,7 @@ pub fn report_if_behind(context: &Context, repository: &Repository, name: &Snaps
 }
 
 fn why_behind(repository: &Repository, chosen: &Snapshot) -> Option<String> {
-    if let Some(absent) = freshness::absent_after(repository, chosen) {
-        let (id, time) = (absent.id.short(), format::timestamp(absent.finished));
-        return Some(format!("it lacks snapshot {id} of {time}, which this machine has made"));
-    }
-    let set = crate::replicas::replica_set(repository.client()).ok();
+    let set = repository.client().replica_set();
     for (member, diverged) in set.iter().flat_map(|set| set.diverged_members()) {
         let mut ids = diverged.snapshots.iter().filter_map(|key| Some(parse_key(key.as_str())?.1));
         if let Some(id) = ids.find(|id| id_belongs_to(&chosen.host, id)) {

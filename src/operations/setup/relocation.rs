@@ -287,10 +287,8 @@ fn source_gaps(
     context: &Context,
 ) -> Result<Vec<String>, Failure> {
     let (client, mut gaps) = (source.client(), Vec::new());
-    if let Some(absent) = freshness::absent_heads(source).first() {
-        let (stores, time) = (replicas::reachable_names(client), format::timestamp(absent.finished));
-        let text =
-            format!("{stores} lacks snapshot {} of {time}, which this machine has made", absent.id.short());
+    if let Some(absent) = freshness::absent_head(source, client)? {
+        let text = format!("{} lacks {absent}", replicas::reachable_names(client));
         if !accepts_loss {
             return Err(Failure::new(ErrorKind::Failed, format!("the source is behind: {text}"))
                 .hint("connect the store or disk that has it; if that is lost for good, add --accept-loss"));

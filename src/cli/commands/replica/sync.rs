@@ -168,14 +168,12 @@ fn is_filled_from_stale_store(
     if !named.filter_map(|one| one.store()).any(is_empty) || !has_key(choice) {
         return false;
     }
-    let absent = opening::open_choice(context, choice, Role::Writer)
-        .map(|repository| freshness::absent_heads(&repository));
-    let Some(absent) = absent.unwrap_or_default().pop() else { return false };
+    let repository = opening::open_choice(context, choice, Role::Writer);
+    let absent = repository.map(|repository| freshness::absent_head(&repository, repository.client()));
+    let Ok(Ok(Some(absent))) = absent else { return false };
     context.output.warning(&format!(
-        "the other replicas are behind: they lack snapshot {} of {}, which this machine has made; if the old store still \
-         exists, name it in the configuration again, and use `lifeboat setup --move-to`",
-        absent.id.short(),
-        format::timestamp(absent.finished)
+        "the other replicas are behind: they lack {absent}; if the old store still exists, name it in the configuration \
+         again, and use `lifeboat setup --move-to`"
     ));
     true
 }

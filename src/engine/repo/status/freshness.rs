@@ -3,6 +3,7 @@
 //! A mirror that was unplugged, another disk of a rotation and an old copy all look like an intact repository. Only the
 //! heads that this machine remembers, from any location of the repository, show that they lack its newest snapshots.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use crate::base::ids::SnapshotId;
@@ -14,6 +15,9 @@ use crate::repo::snapshot::{Snapshot, object_key};
 use crate::repo::status::SnapshotStatus;
 use crate::repo::status::records::ValidityRecords;
 use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
+use crate::text::format;
 
 type HostHeads = Vec<(String, ChainHead)>;
 
@@ -24,46 +28,45 @@ pub struct AbsentSnapshot {
     pub finished: Timestamp,
 }
 
+impl fmt::Display for AbsentSnapshot {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (id, time) = (self.id.short(), format::timestamp(self.finished));
+        write!(out, "snapshot {id} of {time}, which this machine has made")
+    }
+}
+
 /// The newest snapshot of the host of `chosen`, if that is absent and was made later.
-pub fn absent_after(repository: &Repository, chosen: &Snapshot) -> Option<AbsentSnapshot> {
+pub fn absent_after(
+    repository: &Repository,
+    chosen: &Snapshot,
+) -> Result<Option<AbsentSnapshot>, StoreError> {
     let is_newer = |(host, head): &(String, ChainHead)| {
         *host == host_for_key(&chosen.host) && head.finished > Some(chosen.finished)
     };
     let (acknowledged, unacknowledged) = newest_heads(repository);
     // One that has missed the quorum may be void here, and still wait on its mirror.
     let waiting =
-        unacknowledged.into_iter().filter(is_newer).find_map(|(host, head)| absent(repository, &host, &head));
-    waiting.or_else(|| {
-        acknowledged.into_iter().filter(is_newer).find_map(|(host, head)| unpruned(repository, &host, &head))
+        first_absent(repository.client(), unacknowledged.into_iter().filter(is_newer), |_, _| false)?;
+    let is_pruned = |host: &str, head: &ChainHead| was_pruned(repository, host, head);
+    Ok(waiting.or(first_absent(repository.client(), acknowledged.into_iter().filter(is_newer), is_pruned)?))
+}
+
+/// A snapshot that `store` lacks, among the newest of each host and its newest that has reached the quorum.
+pub fn absent_head(repository: &Repository, store: &Client) -> Result<Option<AbsentSnapshot>, StoreError> {
+    let (acknowledged, unacknowledged) = newest_heads(repository);
+    first_absent(store, unacknowledged.into_iter().chain(acknowledged), |host, head| {
+        was_pruned(repository, host, head)
     })
 }
 
-/// The newest snapshot of each host, and its newest that has reached the quorum, if they are absent.
-pub fn absent_heads(repository: &Repository) -> Vec<AbsentSnapshot> {
-    let (acknowledged, unacknowledged) = newest_heads(repository);
-    unacknowledged
-        .iter()
-        .chain(&acknowledged)
-        .filter_map(|(host, head)| unpruned(repository, host, head))
-        .collect()
-}
-
-/// The names of the required replicas that lack the newest snapshot of this machine. After a rollback of the store, no
-/// queue says so.
+/// The names of the required replicas that are known to lack the newest snapshot of this machine. After a rollback of the
+/// store, no queue says so.
 pub fn stale_replicas(repository: &Repository) -> Vec<String> {
-    let Some(replicas) = repository.client().store().replicas() else { return Vec::new() };
-    let (acknowledged, unacknowledged) = newest_heads(repository);
-    let is_stale = |store: Client| {
-        unacknowledged.iter().chain(&acknowledged).any(|(host, head)| {
-            let found = object_key(host, &head.id).and_then(|key| store.stat(&key));
-            found.is_err_and(|error| error.is_not_found()) && !was_pruned(repository, host, head)
-        })
-    };
-    let required =
-        replicas.replica_set().members().iter().filter(|one| one.is_required() && one.is_participating());
-    let stale =
-        required.filter(|one| one.store().and_then(|store| Client::new(store).ok()).is_some_and(is_stale));
-    stale.map(|one| one.spec.name.clone()).collect()
+    let is_stale =
+        |store| matches!(Client::new(store).and_then(|store| absent_head(repository, &store)), Ok(Some(_)));
+    let members = repository.client().replica_members().iter();
+    let required = members.filter(|one| one.is_required() && one.is_participating());
+    required.filter(|one| one.store().is_some_and(is_stale)).map(|one| one.spec.name.clone()).collect()
 }
 
 /// Whether this machine has made a snapshot of `host`, and so can tell whether a store lacks it.
@@ -94,14 +97,25 @@ fn newest_heads(repository: &Repository) -> (HostHeads, HostHeads) {
     (acknowledged, unacknowledged)
 }
 
-fn absent(repository: &Repository, host: &str, head: &ChainHead) -> Option<AbsentSnapshot> {
-    repository.client().stat(&object_key(host, &head.id).ok()?).err()?;
-    Some(AbsentSnapshot { id: head.id, finished: head.finished? })
-}
-
-/// Like [`absent`], unless a prune explains the absence.
-fn unpruned(repository: &Repository, host: &str, head: &ChainHead) -> Option<AbsentSnapshot> {
-    absent(repository, host, head).filter(|_| !was_pruned(repository, host, head))
+/// The first of `heads` that `store` lacks, unless that `is_explained`. A failed request is an error, and no answer.
+fn first_absent(
+    store: &Client,
+    heads: impl Iterator<Item = (String, ChainHead)>,
+    is_explained: impl Fn(&str, &ChainHead) -> bool,
+) -> Result<Option<AbsentSnapshot>, StoreError> {
+    for (host, head) in heads {
+        let key = object_key(&host, &head.id)?;
+        let is_absent = match store.stat(&key) {
+            Ok(_) => false,
+            Err(error) if error.is_not_found() => true,
+            // While a replica is down, only a listing shows what the others lack.
+            Err(_) => store.list(ObjectKind::Snapshot.prefix())?.iter().all(|meta| meta.key != key),
+        };
+        if let Some(finished) = head.finished.filter(|_| is_absent && !is_explained(&host, &head)) {
+            return Ok(Some(AbsentSnapshot { id: head.id, finished }));
+        }
+    }
+    Ok(None)
 }
 
 fn was_pruned(repository: &Repository, host: &str, head: &ChainHead) -> bool {
