@@ -1,16 +1,19 @@
 //! Tries a kit on each store of its repository. A new machine uses the first that answers, so one that works says nothing
 //! about the others.
 
+use std::collections::BTreeSet;
+
 use context::exit::Failure;
 use context::secrets::OtherKeys;
 use context::selection::own_host;
 use context::{Context, RepositoryChoice, disks, opening, replicas};
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::role::Role;
-use engine::maintain::replicas::catch_up::acknowledged_snapshots;
 use engine::repo::config::{Config, fingerprint};
 use engine::repo::status::freshness;
+use engine::store::client::Client;
 use engine::store::directory_of;
+use engine::store::kind::ObjectKind;
 use engine::store::location;
 use engine::store::replicas::spec::ReplicaRole;
 use engine::text::format;
@@ -51,7 +54,7 @@ pub(super) fn check_each(
             };
         }
         if let Some((choice, own_url)) = local
-            && let Ok(count @ 1..) = missing_snapshots(choice, own_url, context)
+            && let Ok(count @ 1..) = missing_objects(ObjectKind::Snapshot, choice, own_url, context)
         {
             let count = format::pluralize(count, "snapshot", "snapshots");
             context.output.warning(&format!("{subject} is behind by {count}; run `lifeboat replica sync`"));
@@ -60,8 +63,17 @@ pub(super) fn check_each(
                 .output
                 .warning(&format!("{subject} lacks the newest snapshot; run `lifeboat replica sync`"));
         }
-        let result =
-            open(url).map_or_else(|failure| CheckResult::failed(failure.message()), |()| CheckResult::Passed);
+        let lacks_keys = |(choice, own_url)| {
+            missing_objects(ObjectKind::Slot, choice, own_url, context).is_ok_and(|count| count > 0)
+        };
+        let result = match open(url) {
+            Ok(()) => CheckResult::Passed,
+            // The kit is not at fault, and the store has its own alarm until it has caught up.
+            Err(_) if local.is_some_and(lacks_keys) => {
+                CheckResult::not_checked("it lacks the newest keys; run `lifeboat replica sync`")
+            }
+            Err(failure) => CheckResult::failed(failure.message()),
+        };
         CheckRecord::required(subject, result)
     };
     let added = own
@@ -119,10 +131,16 @@ fn stale_stores(choice: &RepositoryChoice, context: &Context) -> Vec<String> {
     choice.replicas.iter().filter(|one| names.contains(&one.name)).map(|one| one.url.clone()).collect()
 }
 
-/// How many of the first store's snapshots the store at `url` lacks.
-fn missing_snapshots(choice: &RepositoryChoice, url: &str, context: &Context) -> Result<u64, Failure> {
+/// How many objects of this `kind` the store at `url` lacks, compared with the other stores.
+fn missing_objects(
+    kind: ObjectKind,
+    choice: &RepositoryChoice,
+    url: &str,
+    context: &Context,
+) -> Result<u64, Failure> {
     let quick = replicas::with_short_timeout(choice);
     let list =
-        |url: &str| Ok::<_, Failure>(acknowledged_snapshots(&opening::single_store(context, &quick, url)?)?);
-    Ok(list(&choice.url)?.difference(&list(url)?).count() as u64)
+        |store: Client| Ok::<_, Failure>(store.list_stored(kind.prefix())?.into_iter().map(|meta| meta.key));
+    let own = BTreeSet::from_iter(list(opening::single_store(context, &quick, url)?)?);
+    Ok(list(opening::store_and_config(context, &quick)?.0)?.filter(|key| !own.contains(key)).count() as u64)
 }
