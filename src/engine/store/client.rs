@@ -262,7 +262,7 @@ impl Client {
     }
 
     /// Like [`Client::list`], but omits objects held by fewer replicas than the write quorum.
-    pub(crate) fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    pub fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         match self.with_replicas(|set| set.list_stored(prefix)) {
             Some(listed) => listed,
             None => self.list(prefix),

@@ -112,7 +112,6 @@ fn check_redundant(
     index: usize,
     client: &Client,
 ) -> Result<Result<ReplicaPurgePermit, Vec<String>>, Failure> {
-    let set = replicas::replica_set(client)?;
     let garbage: BTreeSet<String> = comparison.replicas[index].garbage.iter().cloned().collect();
     let (members, mut keys_elsewhere) = (client.replica_members(), BTreeSet::new());
     let keys_of = |member: &Replica| {
