@@ -278,7 +278,7 @@ fn a_host_that_has_pruned_the_old_store_moves_without_harm_to_the_new_one() {
     as_other(0, "backup files");
     as_other(0, "forget files --keep-last 1 --host other --yes --prune");
     site.write("data/file.txt", "joined");
-    assert!(!as_other(3, "setup --no-kit --yes --move-to new").stderr.contains("may go"));
+    assert!(as_other(0, "setup --no-kit --yes --move-to new").stderr.contains("may go"));
     site.rename("repo", "gone");
     site.ends(0, "prune");
     site.ends(0, "check --read-data");

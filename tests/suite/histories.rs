@@ -119,7 +119,8 @@ fn what_either_side_has_forgotten_or_protected_stays_so() {
     site.ends(0, "forget files --keep-last 1 --force --max-forget 100% --yes --prune");
     site.swap("newer", "older");
     site.back_up(0, "thursday");
-    assert_eq!(site.days_alone("mirror"), "tuesday wednesday thursday");
+    // Without a machine id, `setup` has made the first snapshot as another machine, which has its own retention.
+    assert_eq!(site.days_alone("mirror").trim_start_matches("data "), "tuesday wednesday thursday");
 }
 
 #[test]
@@ -425,4 +426,17 @@ fn a_mirror_that_has_missed_a_rewrite_of_packs_restores_alone_and_replaces_the_f
         site.change(0, "--remove-mirror mirror");
         assert_eq!(site.ends(0, "cat latest~3:@/data/kept.txt").stdout, "kept");
     }
+}
+
+#[test]
+fn a_mirror_that_lacks_the_kits_key_leaves_no_alarm_about_the_kit_once_it_has_caught_up() {
+    let site = Site::set_up("--mirror mirror");
+    site.copy("mirror", "before");
+    site.ends(0, "kit create --key-inside --output kit.tar");
+    site.rename("mirror", "after");
+    site.rename("before", "mirror");
+    assert!(site.ends(3, "kit test").stderr.contains("lacks the newest keys"));
+    site.ends(0, "replica sync");
+    let status = site.ends(0, "status").stdout;
+    assert!(!status.contains("lifeboat kit create"), "{status}");
 }

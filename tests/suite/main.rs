@@ -186,6 +186,7 @@ mod memory;
 mod monitors;
 mod monitors_agree;
 mod mount;
+mod moves;
 mod network_faults;
 mod notify;
 mod object_faults;

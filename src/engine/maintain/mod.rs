@@ -15,5 +15,4 @@ pub mod replicas;
 pub mod restart;
 pub mod retention;
 pub mod sidecars;
-pub mod transfer;
 pub mod undelete;

@@ -249,6 +249,19 @@ impl Config {
         Ok(config)
     }
 
+    /// Records in the config at `client` that its store lacks conditional writes, after a move from one that had them.
+    pub(in crate::repo) fn record_no_exclusive_create(
+        client: &Client,
+        root: &SigningKey,
+    ) -> Result<(), ConfigError> {
+        let mut config = Self::load_original(client)?;
+        if config.has_exclusive_create() {
+            config.set_exclusive_create(false);
+            spare::replace(client, &config_key(), config.encode(root).into())?;
+        }
+        Ok(())
+    }
+
     /// Reads the config as `init` wrote it.
     fn load_original(client: &Client) -> Result<Self, ConfigError> {
         let location = client.location();

@@ -168,6 +168,21 @@ impl Repository {
         Self { client, ..self.clone() }
     }
 
+    /// The same repository at the store to which it has moved, which may have newer keys and lack conditional writes.
+    pub fn moved_to(&self, client: Client) -> Result<Self, OpenError> {
+        let mut moved = self.with_client(client).with_newest_keys()?;
+        if !Config::load(&moved.client)?.has_exclusive_create() && moved.config.has_exclusive_create() {
+            moved.config.set_exclusive_create(false);
+        }
+        Ok(moved)
+    }
+
+    /// Tells every reader of the copy at `store` not to rely on conditional writes. Needs a restorer's key.
+    pub fn record_no_exclusive_create(&self, store: &Client) -> Result<(), OpenError> {
+        let root = self.keyring.root_key("moving to a store without conditional writes");
+        Ok(Config::record_no_exclusive_create(store, root.map_err(|error| OpenError::Slot(error.into()))?)?)
+    }
+
     pub fn config(&self) -> &Config {
         &self.config
     }

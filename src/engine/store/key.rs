@@ -6,7 +6,7 @@
 use std::fmt;
 
 use crate::store::error::StoreError;
-use crate::store::kind::ObjectKind;
+use crate::store::kind::{CopyOrder, ObjectKind};
 
 /// Maximum key length in bytes (the S3 limit).
 const KEY_MAX_BYTES: usize = 1024;
@@ -47,6 +47,12 @@ impl ObjectKey {
     /// Whether several hosts may try to create this key, so that one of them has to win.
     pub(crate) fn is_contested(&self) -> bool {
         self.kind().properties().is_contested
+    }
+
+    /// When this object is copied. The lists of an epoch record, whose names have a hyphen, come before it.
+    pub(crate) fn copy_order(&self) -> CopyOrder {
+        let is_list = self.kind() == ObjectKind::Epoch && self.as_str().contains('-');
+        if is_list { CopyOrder::Index } else { self.kind().properties().copy_order }
     }
 
     /// True for metadata files that file managers and NAS devices create, such as `.DS_Store`. Listings omit them.

@@ -20,6 +20,9 @@ use engine::text::format;
 
 use crate::kit::{KitManifest, KitRecord};
 
+/// Why a replica that is behind was not tried. The kit is not at fault, and the replica has its own alarm until it has caught up.
+pub(super) const LACKS_KEYS: &str = "it lacks the newest keys; run `lifeboat replica sync`";
+
 /// The result for each store of `kit`, and for each that has been configured since. `open` tries the kit on one.
 pub(super) fn check_each(
     kit: &KitManifest,
@@ -68,10 +71,7 @@ pub(super) fn check_each(
         };
         let result = match open(url) {
             Ok(()) => CheckResult::Passed,
-            // The kit is not at fault, and the store has its own alarm until it has caught up.
-            Err(_) if local.is_some_and(lacks_keys) => {
-                CheckResult::not_checked("it lacks the newest keys; run `lifeboat replica sync`")
-            }
+            Err(_) if local.is_some_and(lacks_keys) => CheckResult::not_checked(LACKS_KEYS),
             Err(failure) => CheckResult::failed(failure.message()),
         };
         CheckRecord::required(subject, result)

@@ -143,7 +143,9 @@ pub(crate) fn test_open(archive: &Path, passphrase: &SecretText, context: &Conte
     run_kit_program::<BootstrapOutput>(&["kit", "open"], &dir, &dir, &home, context)
         .map_err(|refusal| refusal.failure)?;
     let kit = KitArchive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
-    let failed = check_stores(&kit, (&dir, &home), context).into_iter().find(CheckRecord::prevents_success);
+    let is_fault =
+        |check: &CheckRecord| check.prevents_success() && check.result.reason() != Some(stores::LACKS_KEYS);
+    let failed = check_stores(&kit, (&dir, &home), context).into_iter().find(is_fault);
     failed.map_or(Ok(()), |check| Err(Failure::new(ErrorKind::Failed, check.to_string())))
 }
 

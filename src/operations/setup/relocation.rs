@@ -16,13 +16,14 @@ use context::secrets::OtherKeys;
 use context::selection::own_hosts;
 use context::{Context, RepositoryChoice, histories, replicas, rotation, unacknowledged};
 use engine::base::error_kind::ErrorKind;
-use engine::base::monitor::{MonitorEvent, NullMonitor};
+use engine::base::monitor::MonitorEvent;
 use engine::base::role::Role;
 use engine::base::warnings;
+use engine::maintain::check::report::CheckReport;
 use engine::maintain::check::{CheckContext, CheckOptions, ReadData, check};
 use engine::maintain::replicas::catch_up;
-use engine::maintain::replicas::reconcile::copy_records;
-use engine::maintain::transfer::{ExistingObjects, transfer};
+use engine::maintain::replicas::transfer::{ExistingObjects, TransferError, TransferStats, transfer};
+use engine::repo::config::Config;
 use engine::repo::config::detect::StoreContents;
 use engine::repo::hosts::moves::{self, HostMove};
 use engine::repo::keys::slots::removal;
@@ -31,11 +32,11 @@ use engine::repo::open::stores::ExpectedContents;
 use engine::repo::open::{Repository, history_dir};
 use engine::repo::snapshot::choose::SnapshotList;
 use engine::repo::status::freshness;
-use engine::repo::validity::standing::{Standing, StoreHistory, standing};
+use engine::repo::validity::decisions::Decisions;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
 use engine::store::location;
-use engine::store::probe::{StoreProperty, probe};
+use engine::store::probe::probe;
 use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, create_private_dir, read_text, remove_if_present};
 use engine::sys::lock::FileLock;
@@ -77,40 +78,36 @@ pub(crate) fn move_repository(
             return adopt(&copy, (&choice, &target_choice), accepts_loss, switch, context);
         }
     };
-    let gaps = source_gaps(&source, &choice, accepts_loss, context)?;
+    let mut gaps = source_gaps(&source, &choice, accepts_loss, context)?;
     let marker = context.state_dir()?.join(MARKER_FILE);
-    let existing = existing_objects(&source, &target_choice, &marker, context)?;
+    let (is_copy, existing) = existing_objects(&source, &target_choice, &marker, context)?;
+    let mark = |is_damaged: bool| {
+        atomic_write(&marker, [url, if is_damaged { DAMAGED_SUFFIX } else { "" }].concat().as_bytes())
+    };
     let target = opening::store(context, &target_choice, ExpectedContents::Nothing)?;
-    let is_copy = matches!(inspect(url, &target_choice, context)?, StoreContents::Repository(_));
-    if is_copy && has_own_history(&target, &source)? {
-        return join((&source, &choice), (&target, &target_choice), accepts_loss, switch, context);
-    }
-    ensure_suitable(&source, &target)?;
+    let needs_new_config = loses_exclusive_create(&source, &target)?;
     catch_up::restore_quorum(source.client(), context.interrupt()?);
     // Otherwise a mirror that has missed the removal of a key would bring it along.
     removal::delete_all_leftovers(source.client())?;
-    if existing != ExistingObjects::Keep {
-        atomic_write(
-            &marker,
-            [url, if existing == ExistingObjects::Compare { DAMAGED_SUFFIX } else { "" }].concat().as_bytes(),
-        )?;
-    }
-    copy(&source, &target, existing, context)?;
-    if let Err(failure) = prove(&source, &target_choice, ReadData::All, accepts_loss, context) {
-        atomic_write(
-            &marker,
-            [url, if failure.kind() == ErrorKind::Damage { DAMAGED_SUFFIX } else { "" }].concat().as_bytes(),
-        )?;
-        return Err(failure);
-    }
-    // Reading everything back takes long enough for a scheduled prune.
-    if is_copy && has_own_history(&target, &source)? {
-        return join((&source, &choice), (&target, &target_choice), accepts_loss, switch, context);
-    }
+    mark(existing == ExistingObjects::Compare)?;
+    copy((&source, &target), existing, accepts_loss, context)?;
+    let proof = prove(&source, &target_choice, ReadData::All, accepts_loss, context);
+    mark(proof.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::Damage))?;
+    proof?;
     let _locks = lock_jobs(name, context)?;
-    copy(&source, &target, ExistingObjects::Update, context)?;
+    let copied = copy((&source, &target), ExistingObjects::Keep, accepts_loss, context)?;
+    gaps.extend(
+        copied.is_none().then(|| "those that were made since the first host moved were not copied".into()),
+    );
+    let has_same_history = copied.is_some_and(|stats| !stats.was_pruned);
     let snapshots = prove(&source, &target_choice, ReadData::None, accepts_loss, context)?;
-    carry_state(&source, (&target, url), gaps.is_empty(), context)?;
+    if let Some(found) = snapshots.as_ref().filter(|_| has_same_history) {
+        ensure_shows_all(&source, (&target, found))?;
+    }
+    if needs_new_config {
+        record_no_exclusive_create(&source, &target, context)?;
+    }
+    carry_state(&source, (&target, url), has_same_history && gaps.is_empty(), context)?;
     switch()?;
     remove_if_present(&marker)?;
     let (old, new) = match (location::without_options(&choice.url), location::without_options(url)) {
@@ -163,57 +160,6 @@ fn record_waiting_hosts(
     Ok(Vec::from_iter(hosts))
 }
 
-/// Whether `target`, which has a copy of the repository, has been pruned since, so that it must not get every object.
-fn has_own_history(target: &Client, source: &Repository) -> Result<bool, Failure> {
-    let read = |client| StoreHistory::read(client, &source.config().public);
-    let (theirs, ours) = (read(target)?, read(source.client())?);
-    match standing(&theirs, &ours) {
-        Standing::Equal | Standing::Behind => Ok(false),
-        Standing::Ahead => Ok(ours.snapshots_unknown_to(&theirs)?.is_empty()),
-        Standing::Diverged => Ok(true),
-        Standing::Unknown(error) => Err(Failure::from(&error)),
-    }
-}
-
-/// Switches to a `target` that has its own history, and first gives it the snapshots of `source`. If the user `accepts_loss`,
-/// that may fail.
-fn join(
-    (source, old): (&Repository, &RepositoryChoice),
-    (target, new): (&Client, &RepositoryChoice),
-    accepts_loss: bool,
-    switch: impl FnOnce() -> Result<(), Failure>,
-    context: &Context,
-) -> Result<MoveOutcome, Failure> {
-    let _locks = lock_jobs(&old.title(), context)?;
-    let (old_url, new_url) = (location::without_options(&old.url), location::without_options(&new.url));
-    let bring_snapshots = || {
-        let joined = source.with_client(target.clone()).with_newest_keys()?;
-        histories::reconcile_store(context, &joined, (source.client(), old_url))?;
-        copy_records(&joined, source.client(), &NullMonitor)
-            .map_err(|error| Failure::from_error(error.kind(), &error))
-    };
-    let advice = match bring_snapshots() {
-        Ok(()) => format!(
-            "{new_url} has the snapshots of {old_url}, but they were not read back. Keep {old_url} until `lifeboat check --read-data` has passed."
-        ),
-        Err(_) if accepts_loss => format!(
-            "{new_url} lacks the snapshots that {old_url} has got since the first host moved, so keep that."
-        ),
-        Err(failure) => {
-            return Err(failure.context(format!("{new_url} has another history")).hint(
-                "add --accept-loss to switch without this machine's newer snapshots, and fetch them on the maintaining \
-                 machine with `lifeboat copy`",
-            ));
-        }
-    };
-    carry_state(source, (target, &new.url), false, context)?;
-    switch()?;
-    remove_if_present(&context.state_dir()?.join(MARKER_FILE))?;
-    // A store that is being replaced may well be full or read-only.
-    let _ = announce(source, old, &new.url, context);
-    Ok(MoveOutcome::new(&advice, false))
-}
-
 /// Records in the first store of `old` that this machine's hosts have moved to `url`.
 fn announce(
     source: &Repository,
@@ -249,7 +195,11 @@ fn adopt(
     context: &Context,
 ) -> Result<MoveOutcome, Failure> {
     let gaps = source_gaps(copy, target, accepts_loss, context)?;
-    prove(copy, target, ReadData::None, accepts_loss, context)?;
+    let snapshots = prove(copy, target, ReadData::None, accepts_loss, context)?;
+    let store = opening::store(context, target, ExpectedContents::Nothing)?;
+    if snapshots.is_some() && loses_exclusive_create(copy, &store)? {
+        record_no_exclusive_create(copy, &store, context)?;
+    }
     switch()?;
     let state =
         if gaps.is_empty() { "it has this machine's newest snapshots".into() } else { gaps.join("; ") };
@@ -270,6 +220,12 @@ pub(crate) fn ensure_mirrors_current(choice: &RepositoryChoice, context: &Contex
 pub(crate) fn forget_history(choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let (client, config) = opening::store_and_config(context, choice)?;
     remove_dir(&history_dir(&context.state_dir()?, &config?, &client.location()))
+}
+
+/// The snapshots of `choice` whose predecessors are missing: a mirror that was away may have taken later backups.
+pub(crate) fn chain_gaps(choice: &RepositoryChoice, context: &Context) -> Result<Vec<String>, Failure> {
+    Ok(run_check(&opening::open_choice(context, choice, Role::Restorer)?, ReadData::None, context)?
+        .chain_gaps())
 }
 
 fn remove_dir(dir: &Path) -> Result<(), Failure> {
@@ -300,8 +256,8 @@ fn source_gaps(
             .map(|text| format!("{text}, so connect that")),
     );
     let unreachable = replicas::unreachable(client).into_iter().filter(|one| one.role == "required");
-    let diverged = replicas::replica_set(client).into_iter().flat_map(|set| set.diverged_members());
-    gaps.extend(diverged.map(|(one, _)| format!("{} has another history, so keep it", one.spec.name)));
+    let diverged = client.replica_members().iter().filter(|one| one.diverged().is_some());
+    gaps.extend(diverged.map(|one| format!("{} has another history, so keep it", one.spec.name)));
     gaps.extend(unreachable.map(|one| {
         format!("{} could not be read, so keep it if it still exists", location::without_options(&one.url))
     }));
@@ -316,71 +272,105 @@ fn source_gaps(
     Ok(gaps)
 }
 
-/// How to treat what the target has already. Fails if that is anything but this repository.
+/// Whether the target has the repository already, and how to treat its objects. Fails if it has anything else.
 fn existing_objects(
     source: &Repository,
     target: &RepositoryChoice,
     marker: &Path,
     context: &Context,
-) -> Result<ExistingObjects, Failure> {
+) -> Result<(bool, ExistingObjects), Failure> {
     let recorded = read_text(marker, MARKER_MAX_BYTES).ok();
     let earlier = recorded.as_deref().and_then(|text| text.strip_prefix(&target.url));
-    match (inspect(&target.url, target, context)?, earlier) {
-        (StoreContents::Repository(id), _) if id != source.id() => {
-            Err(Failure::usage(format!("{} has another repository", target.url))
-                .hint("choose an empty directory or prefix"))
-        }
-        (_, Some(DAMAGED_SUFFIX)) => Ok(ExistingObjects::Compare),
-        (StoreContents::Empty, _) | (_, Some("")) => Ok(ExistingObjects::Update),
-        (StoreContents::Repository(_), _) => Ok(ExistingObjects::Keep),
-        _ => Err(Failure::usage(format!("{} has a part of a repository", target.url))
-            .hint("choose an empty directory or prefix")),
-    }
+    let existing =
+        if earlier == Some(DAMAGED_SUFFIX) { ExistingObjects::Compare } else { ExistingObjects::Keep };
+    let other = match (inspect(&target.url, target, context)?, earlier) {
+        (StoreContents::Repository(id), _) if id == source.id() => return Ok((true, existing)),
+        (StoreContents::Repository(_), _) => "another repository",
+        (StoreContents::Empty, _) | (_, Some("" | DAMAGED_SUFFIX)) => return Ok((false, existing)),
+        _ => "a part of a repository",
+    };
+    Err(Failure::usage(format!("{} has {other}", target.url)).hint("choose an empty directory or prefix"))
 }
 
-/// The config records whether `prune` may rely on conditional writes, and moves unchanged.
-fn ensure_suitable(source: &Repository, target: &Client) -> Result<(), Failure> {
-    let is_needed =
-        |property: StoreProperty| property.is_required() || source.config().has_exclusive_create();
+/// Whether the config relies on conditional writes, which `target` lacks. Fails if that cannot hold a repository at all.
+fn loses_exclusive_create(source: &Repository, target: &Client) -> Result<bool, Failure> {
     let results = match probe(target) {
         // A policy may deny the deletion at its end. The copy shows whether it allows what matters.
-        Err(StoreError::Denied { .. }) => return Ok(()),
+        Err(StoreError::Denied { .. }) => return Ok(false),
         results => results?,
     };
-    match results
-        .iter()
-        .find_map(|one| Some((one.property.as_str(), one.failure.filter(|_| is_needed(one.property))?)))
-    {
-        None => Ok(()),
-        Some((property, why)) => Err(Failure::usage(format!(
-            "{} lacks {property}, on which this repository relies: {why}",
-            target.location()
-        ))
-        .hint("create a new repository there, and fill it with `lifeboat copy`; see `lifeboat man copies`")),
+    let failures = Vec::from_iter(results.iter().filter_map(|one| Some((one.property, one.failure?))));
+    if let Some((property, why)) = failures.iter().find(|(property, _)| property.is_required()) {
+        return Err(Failure::usage(format!("{} lacks {}: {why}", target.location(), property.as_str())));
     }
+    let is_lost = !failures.is_empty()
+        && Config::load(target).as_ref().unwrap_or(source.config()).has_exclusive_create();
+    if is_lost && source.keyring().role() < Role::Restorer {
+        let text = format!(
+            "{} lacks conditional writes, and only a restorer's key can record that",
+            target.location()
+        );
+        return Err(Failure::new(ErrorKind::Key, text)
+            .hint("first run this on the machine that maintains the repository"));
+    }
+    Ok(is_lost)
 }
 
-fn copy(
+/// Changes the config at `target`, and at the other replicas of `source`, which stay.
+fn record_no_exclusive_create(
     source: &Repository,
     target: &Client,
-    existing: ExistingObjects,
     context: &Context,
 ) -> Result<(), Failure> {
-    let progress = context.output.progress();
-    progress.event(MonitorEvent::Stage("copying"));
-    let result = transfer(source.client(), target, existing, &*progress);
-    progress.finish();
+    source.record_no_exclusive_create(target)?;
+    for store in source.client().replica_members().iter().skip(1).filter_map(|one| one.store()) {
+        // One that fails or is away gets it with its next sync.
+        let _ = source.record_no_exclusive_create(&Client::new(store)?);
+    }
+    context.output.note(
+        "the new store has no conditional writes, so only one host at a time may prune or run a runbook",
+    );
+    Ok(())
+}
+
+/// Gives `target` what it lacks. Returns `None` if it has a history of its own that cannot take the snapshots of `source`,
+/// and the user `accepts_loss`.
+fn copy(
+    (source, target): (&Repository, &Client),
+    existing: ExistingObjects,
+    accepts_loss: bool,
+    context: &Context,
+) -> Result<Option<TransferStats>, Failure> {
+    let run = || {
+        let progress = context.output.progress();
+        progress.event(MonitorEvent::Stage("copying"));
+        let result = transfer((source.client(), target), &source.config().public, existing, &*progress);
+        progress.finish();
+        result
+    };
+    let mut result = run();
+    if matches!(result, Err(TransferError::Diverged)) {
+        let old = (source.client(), "the old store");
+        match histories::reconcile_store(context, &source.moved_to(target.clone())?, old) {
+            Ok(()) => result = run(),
+            Err(_) if accepts_loss => return Ok(None),
+            Err(failure) => {
+                return Err(failure.context("the new store has another history").hint(
+                    "add --accept-loss to switch without this machine's newer snapshots, and fetch them on the maintaining \
+                     machine with `lifeboat copy`",
+                ));
+            }
+        }
+    }
     let stats = result.map_err(|error| {
         Failure::from_error(error.kind(), &error).hint("the configuration still names the old store")
     })?;
     if stats.copied_objects > 0 {
-        context.output.note(&format!(
-            "copied {} ({})",
-            format::pluralize(stats.copied_objects, "object", "objects"),
-            format::size(stats.copied_bytes)
-        ));
+        let count = format::pluralize(stats.copied_objects, "object", "objects");
+        context.output.note(&format!("copied {count} ({})", format::size(stats.copied_bytes)));
     }
-    Ok(removal::delete_all_leftovers(target).map(drop)?)
+    removal::delete_all_leftovers(target)?;
+    Ok(Some(stats))
 }
 
 /// Opens the copy of `source` at `target`, with its state and cache in `scratch`.
@@ -404,8 +394,7 @@ fn open_alone(
     )
 }
 
-/// Checks the target alone, without this machine's cache and state. Returns its snapshots, which without `read_data` must
-/// include all of `source`; `None` if the key cannot read them.
+/// Checks the target alone, without this machine's cache and state. Returns its snapshots; `None` if the key cannot read them.
 fn prove(
     source: &Repository,
     target: &RepositoryChoice,
@@ -418,19 +407,7 @@ fn prove(
     if copy.keyring().role() < Role::Restorer {
         return Ok(None);
     }
-    let (indexed, progress) = (copy.clone().load_index()?, context.output.progress());
-    let check_context = CheckContext {
-        repository: &indexed,
-        monitor: &*progress,
-        interrupt: context.interrupt()?,
-        threads: parallel::worker_count(0),
-        now: context.clock.now(),
-        is_historical: false,
-    };
-    let mut report =
-        check(&check_context, &CheckOptions { read_data, reads_evidence: true, ..CheckOptions::default() })?;
-    progress.finish();
-    report.mark_accepted();
+    let mut report = run_check(&copy, read_data, context)?;
     // A mirror that was away, and then took the backups of an outage, lacks the snapshots in between.
     let gaps = report.chain_gaps();
     for next in gaps.iter().filter(|_| accepts_loss) {
@@ -458,23 +435,39 @@ fn prove(
         )
         .hint(hint));
     }
-    let list = |repository: &Repository| SnapshotList::read(repository.client(), repository.keyring());
-    let (expected, found) = (list(source)?, list(&copy)?);
-    let ids = BTreeSet::from_iter(found.snapshots.iter().map(|one| one.id));
-    if let Some(missing) =
-        expected.snapshots.iter().rfind(|one| !ids.contains(&one.id) && read_data == ReadData::None)
-    {
-        let text = format!(
-            "{} does not show snapshot {} of {}; the configuration still names the old store",
-            target.url,
-            missing.id.short(),
-            format::timestamp(missing.time)
-        );
-        return Err(Failure::new(ErrorKind::Failed, text).hint(
-            "if it was pruned there since another host moved, change `url` by hand, and fetch what is missing with `lifeboat copy`",
-        ));
-    }
-    Ok(Some(found))
+    Ok(Some(SnapshotList::read(copy.client(), copy.keyring())?))
+}
+
+fn run_check(
+    repository: &Repository,
+    read_data: ReadData,
+    context: &Context,
+) -> Result<CheckReport, Failure> {
+    let (indexed, progress) = (repository.clone().load_index()?, context.output.progress());
+    let check_context = CheckContext {
+        repository: &indexed,
+        monitor: &*progress,
+        interrupt: context.interrupt()?,
+        threads: parallel::worker_count(0),
+        now: context.clock.now(),
+        is_historical: false,
+    };
+    let mut report =
+        check(&check_context, &CheckOptions { read_data, reads_evidence: true, ..CheckOptions::default() })?;
+    progress.finish();
+    report.mark_accepted();
+    Ok(report)
+}
+
+/// Fails unless each snapshot of `source` is among those `found` at `target`, or another host has forgotten it there.
+fn ensure_shows_all(source: &Repository, (target, found): (&Client, &SnapshotList)) -> Result<(), Failure> {
+    let mut known = BTreeSet::from_iter(Decisions::read(target, source.keyring())?.forgotten());
+    known.extend(found.snapshots.iter().map(|one| one.id));
+    let expected = SnapshotList::read(source.client(), source.keyring())?.snapshots;
+    let Some(missing) = expected.iter().rfind(|one| !known.contains(&one.id)) else { return Ok(()) };
+    let (id, time) = (missing.id.short(), format::timestamp(missing.time));
+    Err(Failure::new(ErrorKind::Failed, format!("the new store does not show snapshot {id} of {time}"))
+        .hint("the configuration still names the old store; run this again"))
 }
 
 /// Waits for the running backups into `repository`, and keeps others from starting.

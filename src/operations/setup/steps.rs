@@ -38,7 +38,7 @@ use crate::setup::key::{self, recipient};
 use crate::setup::propose::FILES_JOB;
 use crate::setup::recipients::{self, OPERATOR};
 use crate::setup::relocation::advice::MoveOutcome;
-use crate::setup::relocation::{ensure_mirrors_current, forget_history, move_repository};
+use crate::setup::relocation::{chain_gaps, ensure_mirrors_current, forget_history, move_repository};
 use crate::setup::restic::{self, ResticMigration};
 use crate::setup::values::NEVER;
 use crate::setup::{
@@ -419,7 +419,10 @@ impl SetupStep {
                 };
                 let is_filled = run_command(&["replica", "sync", PRIMARY_NAME])?;
                 forget_history(&choice, context)?;
-                return Ok(run_command(&["check", "--read-data", "--replicas"])? && is_filled);
+                let mut check = vec!["check", "--read-data", "--replicas"];
+                let gaps = if *accepts_loss { chain_gaps(&choice, context)? } else { Vec::new() };
+                check.extend(gaps.iter().flat_map(|next| ["--accept", next]));
+                return Ok(run_command(&check)? && is_filled);
             }
             SetupAction::WriteFiles(files) => {
                 for (path, text) in files {

@@ -13,7 +13,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::{mark, segments};
-use crate::maintain::transfer::{ExistingObjects, TransferError, transfer_some};
+use crate::maintain::replicas::transfer::{ExistingObjects, copy_objects};
 use crate::pack::reader::pack_name;
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::keys::slots::{SlotError, removal};
@@ -59,8 +59,6 @@ pub enum ReconcileError {
     #[error(transparent)]
     Snapshots(#[from] SnapshotError),
     #[error(transparent)]
-    Transfer(#[from] TransferError),
-    #[error(transparent)]
     Data(#[from] CollectError),
     #[error(
         "both stores have rotated the keys, each without the other; fetch its snapshots with `lifeboat copy`"
@@ -85,21 +83,12 @@ impl ReconcileError {
             Self::Store(error) => error.kind(),
             Self::Epoch(error) => error.kind(),
             Self::Snapshots(error) => error.kind(),
-            Self::Transfer(error) => error.kind(),
             Self::Data(error) => error.kind(),
             Self::Revoked => ErrorKind::Key,
             Self::Pruning | Self::Changed => ErrorKind::Deferred,
             Self::RotatedApart | Self::NoRoom { .. } => ErrorKind::Failed,
         }
     }
-}
-
-/// How `other` stands to the store of `repository`.
-fn standing_of(other: &Client, repository: &Repository) -> Standing {
-    let read = |client| StoreHistory::read(client, &repository.config().public);
-    read(other)
-        .and_then(|theirs| Ok(standing(&theirs, &read(repository.client())?)))
-        .unwrap_or_else(Standing::Unknown)
 }
 
 /// If `other` has diverged from or is ahead of the store of `repository`, secures its snapshots there, and leaves it behind. That needs a
@@ -109,15 +98,27 @@ pub fn reconcile(
     other: &Client,
     context: ReconcileContext<'_>,
 ) -> Result<ReconcileReport, ReconcileError> {
-    match standing_of(other, repository) {
+    let client = repository.client();
+    let histories = || {
+        let read = |client| StoreHistory::read(client, &repository.config().public);
+        Ok::<_, EpochError>((read(other)?, read(client)?))
+    };
+    let (their_history, own_history) = histories()?;
+    match standing(&their_history, &own_history) {
         Standing::Equal | Standing::Behind => return Ok(ReconcileReport::default()),
         Standing::Unknown(error) => return Err(error.into()),
         Standing::Ahead | Standing::Diverged => {}
     }
-    let (client, source) = (repository.client(), open_other(repository, other)?);
+    repository.keyring().require_role(Role::Maintainer, "bringing two histories together")?;
+    if their_history.has_other_keys_than(&own_history) {
+        return Err(ReconcileError::RotatedApart);
+    }
+    // Its keys read both stores.
+    let source = repository.with_client(other.clone()).with_newest_keys()?;
+    source.keyring().require_newest_keys()?;
     let (keyring, target) = (source.keyring(), source.with_client(client.clone()));
     let copy = |is_wanted: &dyn Fn(&ObjectKey) -> bool| {
-        transfer_some((other, client), ExistingObjects::Skip, is_wanted, context.monitor).map(drop)
+        copy_objects((other, client), ExistingObjects::Keep, is_wanted, context.monitor).map(drop)
     };
     client.replica_set().inspect(|set| set.require_all());
     let theirs = MergeSide::read(other, keyring)?;
@@ -132,7 +133,7 @@ pub fn reconcile(
     };
     // The long copy comes before the first record, so that a failure of it restarts no backup.
     secure_data(&MergeSide::read(client, keyring)?)?;
-    if source.config().public.generations.len() > repository.config().public.generations.len() {
+    if their_history.generations.len() > own_history.generations.len() {
         copy(&|key| key.kind() == ObjectKind::Slot)?;
         copy(&|key| key.kind() == ObjectKind::Generation)?;
         removal::delete_all_leftovers(client)?;
@@ -146,36 +147,12 @@ pub fn reconcile(
     merge.write(client, keyring, &fence, context.now)?;
     let secured = Vec::from_iter(merge.arriving.iter().map(|entry| entry.id));
     copy(&|key| parse_key(key.as_str()).is_some_and(|(_, id)| secured.contains(&id)))?;
-    match standing_of(other, &target) {
+    let (their_history, own_history) = histories()?;
+    match standing(&their_history, &own_history) {
         Standing::Behind => Ok(ReconcileReport { secured, revoked: merge.revoked }),
         Standing::Unknown(error) => Err(error.into()),
         _ => Err(ReconcileError::Changed),
     }
-}
-
-/// Gives the store of `repository` the keys, logs and other records that only `other` has. Call once that is behind.
-pub fn copy_records(
-    repository: &Repository,
-    other: &Client,
-    monitor: &dyn Monitor,
-) -> Result<(), ReconcileError> {
-    use ObjectKind::{Decision, Evidence, HostNote, Log, Runbook, Slot};
-    let is_wanted =
-        |key: &ObjectKey| matches!(key.kind(), Decision | Evidence | HostNote | Log | Runbook | Slot);
-    transfer_some((other, repository.client()), ExistingObjects::Skip, &is_wanted, monitor)?;
-    Ok(removal::delete_all_leftovers(repository.client()).map(drop)?)
-}
-
-/// The repository at `other`, with keys that read both stores.
-fn open_other(repository: &Repository, other: &Client) -> Result<Repository, ReconcileError> {
-    repository.keyring().require_role(Role::Maintainer, "bringing two histories together")?;
-    let read = |client| StoreHistory::read(client, &repository.config().public);
-    if read(other)?.has_other_keys_than(&read(repository.client())?) {
-        return Err(ReconcileError::RotatedApart);
-    }
-    let source = repository.with_client(other.clone()).with_newest_keys()?;
-    source.keyring().require_newest_keys()?;
-    Ok(source)
 }
 
 /// The packs of `source` that the arriving snapshots need; all, if they are damaged. Fails if `target` has no room for them.

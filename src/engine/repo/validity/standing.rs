@@ -41,7 +41,7 @@ pub struct StoreHistory {
     public: PublicParams,
     /// The newest intact record.
     pub(crate) epoch: Epoch,
-    generations: Vec<KeyGeneration>,
+    pub(crate) generations: Vec<KeyGeneration>,
     snapshots: OnceLock<BTreeSet<ObjectKey>>,
 }
 

@@ -20,7 +20,7 @@ use crate::base::limits;
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
-use crate::store::kind::{CopyOrder, LockCoverage, ObjectKind};
+use crate::store::kind::{CopyOrder, LockCoverage};
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::compare::{Liveness, most_common};
@@ -180,15 +180,14 @@ impl ReplicaSet {
         stats: &mut SyncStats,
     ) {
         let member = &self.members[index];
-        keys.sort_by_key(rank);
+        keys.sort_by_key(ObjectKey::copy_order);
         let mut failed_rank: Option<CopyOrder> = None;
-        for batch in
-            keys.chunk_by(|one, next| rank(one) == rank(next)).flat_map(|same| same.chunks(COPY_CONCURRENCY))
-        {
+        let ranks = keys.chunk_by(|one, next| one.copy_order() == next.copy_order());
+        for batch in ranks.flat_map(|same| same.chunks(COPY_CONCURRENCY)) {
             if context.should_stop() {
                 return;
             }
-            let rank = rank(&batch[0]);
+            let rank = batch[0].copy_order();
             if rank != CopyOrder::Records
                 && failed_rank.is_some_and(|failed| failed < rank && failed != CopyOrder::Records)
             {
@@ -409,10 +408,4 @@ fn is_damage(error: &StoreError) -> bool {
         StoreError::Io { .. } => error.is_unreadable(),
         _ => matches!(error, StoreError::ShortRead { .. } | StoreError::TooLarge { .. }),
     }
-}
-
-/// When `key` is copied. The lists of an epoch record, whose names have a hyphen, come before it.
-fn rank(key: &ObjectKey) -> CopyOrder {
-    let is_list = key.kind() == ObjectKind::Epoch && key.as_str().contains('-');
-    if is_list { CopyOrder::Index } else { key.kind().properties().copy_order }
 }
