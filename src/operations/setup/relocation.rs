@@ -22,7 +22,8 @@ use engine::base::warnings;
 use engine::maintain::check::report::CheckReport;
 use engine::maintain::check::{CheckContext, CheckOptions, ReadData, check};
 use engine::maintain::replicas::catch_up;
-use engine::maintain::replicas::transfer::{ExistingObjects, TransferError, TransferStats, transfer};
+use engine::maintain::replicas::error::ReconcileError;
+use engine::maintain::replicas::transfer::{ExistingObjects, TransferStats, transfer};
 use engine::repo::config::Config;
 use engine::repo::config::detect::StoreContents;
 use engine::repo::hosts::moves::{self, HostMove};
@@ -349,7 +350,7 @@ fn copy(
         result
     };
     let mut result = run();
-    if matches!(result, Err(TransferError::Diverged)) {
+    if matches!(result, Err(ReconcileError::Diverged)) {
         let old = (source.client(), "the old store");
         match histories::reconcile_store(context, &source.moved_to(target.clone())?, old) {
             Ok(()) => result = run(),

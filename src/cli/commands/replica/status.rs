@@ -13,7 +13,7 @@ use engine::repo::status::permit::PrunePermit;
 use engine::repo::status::retained::ObjectNeed;
 use engine::store::client::Client;
 use engine::store::replicas::compare::{CompareDepth, ReplicaComparison, ReplicaDiff};
-use engine::store::replicas::spec::ReplicaSpec;
+use engine::store::replicas::spec::{ReplicaRole, ReplicaSpec, majority};
 use engine::store::replicas::status::ReplicaState;
 use engine::text::table::TextTable;
 use engine::text::{escape, format};
@@ -28,8 +28,8 @@ pub(crate) fn list(context: &Context) -> CommandResult {
     if choice.replicas.is_empty() {
         return Err(replicas::no_replicas_error());
     }
-    let required_count = choice.replicas.iter().filter(|spec| spec.role.as_str() == "required").count();
-    let quorum = choice.replica_options.write_quorum.unwrap_or(required_count / 2 + 1);
+    let required_count = choice.replicas.iter().filter(|spec| spec.role == ReplicaRole::Required).count();
+    let quorum = choice.replica_options.write_quorum.unwrap_or(majority(required_count));
     if context.output.json {
         return context.output.document(&object! {
             schema: "lifeboat.replica-list/1",
@@ -175,7 +175,7 @@ pub(crate) fn compare_with_permit(
 pub(crate) fn outcome(comparison: &ReplicaComparison) -> CommandOutcome {
     if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
         CommandOutcome::Reported(ErrorKind::Damage)
-    } else if comparison.is_in_sync() && comparison.is_classified() {
+    } else if comparison.is_in_sync() && comparison.unclassified_keys().is_empty() {
         CommandOutcome::Done
     } else {
         CommandOutcome::Reported(ErrorKind::Degraded)

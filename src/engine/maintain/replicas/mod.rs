@@ -5,6 +5,7 @@
 //! `maintain::needs` distinguishes under-replicated objects from garbage.
 
 pub mod catch_up;
+pub mod error;
 pub mod heal;
 pub mod reconcile;
 pub mod transfer;

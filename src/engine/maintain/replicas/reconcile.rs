@@ -6,26 +6,23 @@
 
 use std::collections::HashSet;
 
-use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::{mark, segments};
+use crate::maintain::replicas::error::ReconcileError;
 use crate::maintain::replicas::transfer::{ExistingObjects, copy_objects};
 use crate::pack::reader::pack_name;
-use crate::repo::keys::keyring::KeyError;
-use crate::repo::keys::slots::{SlotError, removal};
+use crate::repo::keys::slots::removal;
 use crate::repo::legacy;
-use crate::repo::open::{OpenError, Repository};
-use crate::repo::snapshot::{SnapshotError, parse_key};
+use crate::repo::open::Repository;
+use crate::repo::snapshot::parse_key;
 use crate::repo::validity::epoch::{Epoch, PruneStep};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::repo::validity::merge::{self, Merge, MergeSide};
 use crate::repo::validity::standing::{Standing, StoreHistory, standing};
 use crate::store::client::Client;
-use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
@@ -42,53 +39,6 @@ pub struct ReconcileReport {
     pub secured: Vec<SnapshotId>,
     /// The snapshots that are void, because the other history has removed their key.
     pub revoked: Vec<SnapshotId>,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum ReconcileError {
-    #[error(transparent)]
-    Key(#[from] KeyError),
-    #[error(transparent)]
-    Slot(#[from] SlotError),
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Epoch(#[from] EpochError),
-    #[error(transparent)]
-    Snapshots(#[from] SnapshotError),
-    #[error(transparent)]
-    Data(#[from] CollectError),
-    #[error(
-        "both stores have rotated the keys, each without the other; fetch its snapshots with `lifeboat copy`"
-    )]
-    RotatedApart,
-    #[error("this machine's key was removed there; use a key that both stores accept")]
-    Revoked,
-    #[error("a prune has not finished; run `lifeboat prune` first")]
-    Pruning,
-    #[error("{location} does not have enough space for its snapshots")]
-    NoRoom { location: String },
-    #[error("a store has changed meanwhile; try again")]
-    Changed,
-}
-
-impl ReconcileError {
-    pub fn kind(&self) -> ErrorKind {
-        match self {
-            Self::Key(error) => error.kind(),
-            Self::Slot(error) => error.kind(),
-            Self::Open(error) => error.kind(),
-            Self::Store(error) => error.kind(),
-            Self::Epoch(error) => error.kind(),
-            Self::Snapshots(error) => error.kind(),
-            Self::Data(error) => error.kind(),
-            Self::Revoked => ErrorKind::Key,
-            Self::Pruning | Self::Changed => ErrorKind::Deferred,
-            Self::RotatedApart | Self::NoRoom { .. } => ErrorKind::Failed,
-        }
-    }
 }
 
 /// If `other` has diverged from or is ahead of the store of `repository`, secures its snapshots there, and leaves it behind. That needs a

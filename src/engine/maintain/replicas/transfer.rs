@@ -8,11 +8,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::base::error_kind::ErrorKind;
 use crate::base::limits;
 use crate::base::monitor::{Monitor, MonitorEvent};
+use crate::maintain::replicas::error::ReconcileError;
 use crate::repo::config::PublicParams;
-use crate::repo::validity::epoch_store::EpochError;
 use crate::repo::validity::standing::{Standing, StoreHistory, standing};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -43,35 +42,13 @@ pub struct TransferStats {
     pub was_pruned: bool,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum TransferError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Epoch(#[from] EpochError),
-    #[error("the new store has a copy of this repository with another history")]
-    Diverged,
-    #[error("the repository changes faster than it is copied; run this again while no backup is running")]
-    Unsettled,
-}
-
-impl TransferError {
-    pub fn kind(&self) -> ErrorKind {
-        match self {
-            TransferError::Store(error) => error.kind(),
-            TransferError::Epoch(error) => error.kind(),
-            TransferError::Diverged | TransferError::Unsettled => ErrorKind::Busy,
-        }
-    }
-}
-
 /// Copies objects of the repository `public` until `target` has everything that counts at `source`.
 pub fn transfer(
     (source, target): (&Client, &Client),
     public: &PublicParams,
     mut existing: ExistingObjects,
     monitor: &dyn Monitor,
-) -> Result<TransferStats, TransferError> {
+) -> Result<TransferStats, ReconcileError> {
     use ObjectKind::{Decision, Evidence, Foreign, HostNote, Log, Probe, Runbook, Slot};
     let mut stats = TransferStats::default();
     for _ in 0..PASSES_MAX {
@@ -79,7 +56,7 @@ pub fn transfer(
         stats.was_pruned = match standing(&theirs, &ours) {
             Standing::Equal | Standing::Behind => false,
             Standing::Ahead => theirs.epoch.settled != ours.epoch.settled,
-            Standing::Diverged => return Err(TransferError::Diverged),
+            Standing::Diverged => return Err(ReconcileError::Diverged),
             Standing::Unknown(error) => return Err(error.into()),
         };
         let is_wanted = |key: &ObjectKey| match key.kind() {
@@ -95,7 +72,7 @@ pub fn transfer(
         stats.copied_bytes += sizes.iter().sum::<u64>();
         existing = ExistingObjects::Keep;
     }
-    Err(TransferError::Unsettled)
+    Err(ReconcileError::Unsettled)
 }
 
 /// Copies the objects that are wanted, and their sidecars. Returns the sizes of those that were written.

@@ -35,7 +35,7 @@ pub enum Standing {
 }
 
 /// What one store says about its past.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct StoreHistory {
     client: Client,
     public: PublicParams,
@@ -56,23 +56,15 @@ impl StoreHistory {
             (Err(EpochError::Store(StoreError::NoStore { .. })), _) => Default::default(),
             (epoch, generations) => (epoch?, generations?),
         };
-        Ok(Self {
-            client: client.clone(),
-            public: public.clone(),
-            epoch,
-            generations,
-            snapshots: OnceLock::new(),
-        })
+        let (client, public) = (client.clone(), public.clone());
+        Ok(Self { client, public, epoch, generations, snapshots: OnceLock::new() })
     }
 
     /// This history without its newest record, which may have lost a vote.
     pub(crate) fn before_newest(&self) -> Result<Self, EpochError> {
         Ok(Self {
-            client: self.client.clone(),
-            public: self.public.clone(),
             epoch: epoch_store::intact_below(&self.client, &self.public, self.epoch.number)?,
-            generations: self.generations.clone(),
-            snapshots: self.snapshots.clone(),
+            ..self.clone()
         })
     }
 

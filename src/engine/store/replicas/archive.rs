@@ -48,11 +48,9 @@ impl ColdStorage for ReplicatedStore {
 impl ReplicaSet {
     /// Healthy replicas that are believed to have the object, in the configured order.
     fn holders(&self, key: &ObjectKey) -> impl Iterator<Item = &Arc<Replica>> {
-        self.members().iter().filter(move |member| {
-            member.state() == BreakerState::Closed
-                && !member.queue.has_pending_delete(key)
-                && !member.queue.contains(key)
-        })
+        self.members()
+            .iter()
+            .filter(move |one| one.state() == BreakerState::Closed && !one.queue.contains(key))
     }
 
     /// The replica whose copy is the warmest, and how warm it is.
@@ -81,8 +79,7 @@ impl ReplicaSet {
                 break;
             }
         }
-        let not_found = || StoreError::NotFound { location: self.location(), key: key.to_string() };
-        best.ok_or_else(|| failure.unwrap_or_else(not_found))
+        best.ok_or_else(|| failure.unwrap_or_else(|| self.not_found(key)))
     }
 }
 

@@ -84,9 +84,7 @@ impl ReplicaSet {
     pub(crate) async fn drain_queue(self: &Arc<Self>, index: usize, context: &SyncContext<'_>) -> SyncStats {
         let member = &self.members[index];
         let mut stats = SyncStats::default();
-        if let Err(error) = member.queue.reload() {
-            stats.failures.push(error.to_string());
-        }
+        stats.failures.extend(member.queue.reload().err().map(|error| error.to_string()));
         if member.is_disk_mirror()
             && member.queue.entries().keys().any(|key| key.kind().properties().may_use_reserve)
         {
@@ -317,24 +315,17 @@ impl ReplicaSet {
         spare_rules: SpareRules,
     ) -> Result<bool, StoreError> {
         let spares = self.spares_of(key, spare_rules).await;
-        if (spare_rules.is_confirmed)(key, body, &spares) {
-            return Ok(true);
-        }
-        if spares.is_empty() {
-            return Ok(false);
+        let is_confirmed = (spare_rules.is_confirmed)(key, body, &spares);
+        if is_confirmed || spares.is_empty() {
+            return Ok(is_confirmed);
         }
         let why = "the only reachable copy does not match its redundant copy; run `lifeboat repair`";
         Err(self.quorum_error(key, "copy", why.into()))
     }
 
     async fn spares_of(&self, key: &ObjectKey, spare_rules: SpareRules) -> Vec<Bytes> {
-        match (spare_rules.spare_of)(key) {
-            Some(spare) => {
-                let copies = self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await;
-                copies.into_iter().flatten().collect()
-            }
-            None => Vec::new(),
-        }
+        let Some(spare) = (spare_rules.spare_of)(key) else { return Vec::new() };
+        self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await.into_iter().flatten().collect()
     }
 
     /// Picks the correct body from `copies` (in replica order), preferring those confirmed by a spare copy.

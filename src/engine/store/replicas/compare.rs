@@ -93,10 +93,6 @@ impl ReplicaComparison {
         &self.extra_keys() - &self.optional
     }
 
-    pub fn is_classified(&self) -> bool {
-        self.unclassified_keys().is_empty()
-    }
-
     /// Whether every replica has the whole repository. Leftovers of deletions do no harm.
     pub fn is_in_sync(&self) -> bool {
         let is_synced = |replica: &ReplicaDiff| {
@@ -157,11 +153,8 @@ impl ReplicaSet {
     /// Like [`Self::collect_listings`], but lists only the selected replicas.
     pub(super) async fn collect_listings_from(&self, prefix: &str, selected: &[bool]) -> ReplicaListings {
         // All the objects of a distant store may take minutes to list.
-        let grace = if prefix.is_empty() {
-            self.options.timeouts.list_timeout
-        } else {
-            self.options.timeouts.mirror_listing()
-        };
+        let timeouts = self.options.timeouts;
+        let grace = if prefix.is_empty() { timeouts.list_timeout } else { timeouts.mirror_listing() };
         let patience = (self.required_members().count(), grace);
         let responses = self.list_selected(prefix, selected, patience).await;
         let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
@@ -261,7 +254,8 @@ impl ReplicaSet {
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
     ) {
-        let bytes = live.values().filter_map(|holders| Some(holders.first()?.1)).fold(0, u64::saturating_add);
+        let size_of = |holders: &[(usize, u64)]| holders.first().map_or(0, |(_, size)| *size);
+        let bytes = live.values().map(|holders| size_of(holders)).fold(0, u64::saturating_add);
         monitor.event(MonitorEvent::Total { files: live.len() as u64, bytes });
         for (key, holders) in live {
             if interrupt.is_set() {
@@ -292,14 +286,11 @@ impl ReplicaSet {
                     comparison.replicas[*index].different.push(key.to_string());
                 }
             }
-            monitor.event(MonitorEvent::Advance {
-                files: 1,
-                bytes: holders.first().map_or(0, |(_, size)| *size),
-            });
+            monitor.event(MonitorEvent::Advance { files: 1, bytes: size_of(holders) });
         }
         for diff in &mut comparison.replicas {
-            let unique_keys: BTreeSet<String> = std::mem::take(&mut diff.different).into_iter().collect();
-            diff.different = unique_keys.into_iter().collect();
+            diff.different.sort();
+            diff.different.dedup();
         }
     }
 }

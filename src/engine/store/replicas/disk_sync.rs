@@ -68,29 +68,20 @@ impl ReplicaSet {
             member
                 .is_missing_data
                 .store(missing.iter().any(|key| key.kind().properties().is_data), Ordering::Relaxed);
-            missing.retain(|key| {
-                key.kind().properties().copy_order != CopyOrder::Sidecar && !member.queue.contains(key)
-            });
+            missing.retain(|key| key.copy_order() != CopyOrder::Sidecar && !member.queue.contains(key));
             let has_listing_failed = inventory.listings[index].is_err() && member.queue.is_empty();
             member
                 .unqueued_missing_count
                 .store(missing.len() as u64 + u64::from(has_listing_failed), Ordering::Relaxed);
         }
-        let is_left_over = |holders: &[(usize, u64)]| {
-            holders.iter().all(|(at, _)| !self.members[*at].is_required())
-                && holders.iter().any(|(at, _)| disks.contains(at))
-        };
-        let are_required_listed = self
-            .members
-            .iter()
-            .zip(&inventory.listings)
-            .all(|(one, listing)| listing.is_ok() || !one.is_required());
-        inventory
-            .holders
-            .iter()
-            .filter(|(_, holders)| are_required_listed && is_left_over(holders))
-            .map(|(key, _)| key.to_string())
-            .collect()
+        let is_required = |at: &usize| self.members[*at].is_required();
+        if (0..self.members.len()).filter(is_required).any(|at| inventory.listings[at].is_err()) {
+            return BTreeSet::new();
+        }
+        inventory.holders.retain(|_, holders| {
+            !holders.iter().any(|(at, _)| is_required(at)) && holders.iter().any(|(at, _)| disks.contains(at))
+        });
+        inventory.holders.keys().map(ToString::to_string).collect()
     }
 
     /// Copies new data to the mirror `index` before the queued records that hide its old snapshots, as far as it has room.
@@ -112,16 +103,16 @@ impl ReplicaSet {
 
     /// Excludes each local mirror that is too small for the repository, even without its garbage.
     pub async fn exclude_small_mirrors(&self) {
-        if self
-            .members
-            .iter()
-            .any(|one| !one.is_required() && one.store().is_some() && directory_of(&one.spec.url).is_some())
-        {
+        let mut mirrors = self.members.iter().filter(|one| !one.is_required() && one.store().is_some());
+        if mirrors.any(|one| directory_of(&one.spec.url).is_some()) {
             self.exclude_too_small(&self.list_healthy().await);
         }
     }
 
     fn exclude_too_small(&self, inventory: &ReplicaListings) {
+        let live =
+            inventory.holders.values().filter(|holders| inventory.classify(self, holders) == Liveness::Live);
+        let needed_bytes = live.map(|holders| holders[0].1).fold(0, u64::saturating_add);
         for (member, listing) in
             self.members.iter().zip(&inventory.listings).filter(|(one, _)| !one.is_required())
         {
@@ -129,11 +120,6 @@ impl ReplicaSet {
             let (Ok(objects), Some(free)) = (listing, free.filter(|free| free.total_bytes > 0)) else {
                 continue;
             };
-            let live = inventory
-                .holders
-                .values()
-                .filter(|holders| inventory.classify(self, holders) == Liveness::Live);
-            let needed_bytes = live.map(|holders| holders[0].1).fold(0, u64::saturating_add);
             let available_bytes =
                 objects.iter().map(|meta| meta.size).fold(free.free_bytes, u64::saturating_add);
             if needed_bytes > available_bytes {
@@ -149,11 +135,9 @@ impl ReplicaSet {
     /// Skips remote replicas that have failed in this run. Local ones are always listed: a full disk counts as failed,
     /// but is readable.
     pub(super) async fn list_healthy(&self) -> ReplicaListings {
-        let selected = self
-            .members
-            .iter()
-            .map(|one| Scheme::of(&one.spec.url) == Scheme::Directory || one.is_participating());
-        self.collect_listings_from("", &selected.collect::<Vec<_>>()).await
+        let is_asked =
+            |one: &Arc<Replica>| Scheme::of(&one.spec.url) == Scheme::Directory || one.is_participating();
+        self.collect_listings_from("", &Vec::from_iter(self.members.iter().map(is_asked))).await
     }
 
     fn missing_keys(&self, inventory: &ReplicaListings, index: usize) -> BTreeSet<ObjectKey> {

@@ -139,9 +139,10 @@ impl ReplicaSet {
         newcomer: Option<(&Replica, Arc<dyn Store>)>,
     ) {
         let _one_at_a_time = self.admission.lock().await;
-        let store_of = |member: &Replica| match &newcomer {
-            Some((late, store)) if late.spec.name == member.spec.name => Some(Arc::clone(store)),
-            _ => member.store(),
+        let is_newcomer =
+            |member: &Replica| newcomer.as_ref().is_some_and(|(late, _)| late.spec.name == member.spec.name);
+        let store_of = |member: &Replica| {
+            if is_newcomer(member) { newcomer.clone().map(|(_, store)| store) } else { member.store() }
         };
         let mut members = Vec::from_iter(self.members.iter().filter_map(|one| Some((one, store_of(one)?))));
         members.sort_by_key(|(member, _)| !member.is_required());
@@ -163,20 +164,14 @@ impl ReplicaSet {
         } else {
             vec![Admission::Admitted]
         };
-        let mut admitted = Vec::new();
         for ((member, store), verdict) in members.into_iter().zip(verdicts) {
             match verdict {
-                Admission::Admitted => admitted.push((member, store)),
+                Admission::Admitted if is_newcomer(member) => member.include(store),
+                Admission::Admitted => {}
                 Admission::Diverged(snapshots) => member.leave_out(DivergedStore { store, snapshots }),
                 Admission::Unknown(why) => member.exclude(why),
             }
         }
-        let is_newcomer =
-            |member: &Replica| newcomer.as_ref().is_some_and(|(late, _)| late.spec.name == member.spec.name);
-        admitted
-            .into_iter()
-            .filter(|(member, _)| is_newcomer(member))
-            .for_each(|(member, store)| member.include(store));
     }
 
     /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it, so that

@@ -83,32 +83,28 @@ impl ReplicaSet {
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
         // damaged data is always asked, because it may hold an object's only copy.
         let mut selected: Vec<bool> = self.members.iter().map(|member| member.is_participating()).collect();
-        let selected_required = self
-            .members
-            .iter()
-            .zip(&selected)
-            .filter(|(member, selected)| member.is_required() && **selected)
-            .count();
-        if selected_required < min_responses {
+        let required =
+            self.members.iter().zip(&selected).filter(|(one, is_asked)| one.is_required() && **is_asked);
+        if required.count() < min_responses {
             selected.fill(true);
         }
         let grace = if is_for_ledger { self.options.timeouts.mirror_listing() } else { GRACE_MIN };
         let mut responses = self.list_selected(prefix, &selected, (min_responses, grace)).await;
-        for (member, response) in self.members.iter().zip(&responses) {
-            if is_for_ledger && !member.is_required() && !matches!(response, Some(Ok(_))) {
-                member.exclude(
-                    member.last_error().unwrap_or_else(|| "it did not list its snapshots in time".into()),
-                );
-            }
+        let silent =
+            self.members.iter().zip(&responses).filter(|(_, response)| !matches!(response, Some(Ok(_))));
+        let (required, mirrors): (Vec<_>, Vec<_>) =
+            silent.map(|(one, _)| one).partition(|one| one.is_required());
+        for mirror in mirrors.into_iter().filter(|_| is_for_ledger) {
+            mirror.exclude(
+                mirror.last_error().unwrap_or_else(|| "it did not list its snapshots in time".into()),
+            );
         }
         if responses.iter().flatten().all(Result::is_err) {
             let failure = responses.iter_mut().find_map(|answer| answer.take()?.err());
             return Err(failure.unwrap_or_else(|| self.members[0].excluded_error()));
         }
         if self.count_responses(&responses) < mandatory_count {
-            let required = self.members.iter().zip(&responses).filter(|(one, _)| one.is_required());
-            let unresponsive = required.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
-            let names: Vec<&str> = unresponsive.map(|(one, _)| one.spec.name.as_str()).collect();
+            let names = Vec::from_iter(required.iter().map(|one| one.spec.name.as_str()));
             return Err(self.quorum_error(prefix, "list", format!("no response from {}", names.join(", "))));
         }
         Ok(responses)

@@ -60,7 +60,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
@@ -79,6 +79,7 @@ use crate::store::ssh::address::SshAddress;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::error::SysError;
 use crate::sys::home::is_url;
+use crate::sys::parallel::lock;
 
 const WARNINGS_MAX: usize = 1000;
 /// Maximum keys whose failed verifications are counted.
@@ -224,11 +225,11 @@ impl ReplicaSet {
                 sidecar::REFUSAL_HINT
             ));
         }
-        std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *lock(&self.warnings))
     }
 
     fn warn(&self, text: String) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = lock(&self.warnings);
         if warnings.len() < WARNINGS_MAX && !warnings.contains(&text) {
             warnings.push(text);
         }
@@ -264,7 +265,7 @@ impl ReplicaSet {
 
     /// Records that a copy of `key` failed verification. The next read uses a single, different replica.
     pub(crate) fn mark_suspect(&self, key: &ObjectKey) {
-        let mut failures = self.failed_verifications.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failures = lock(&self.failed_verifications);
         if failures.len() >= SUSPECT_KEYS_MAX {
             failures.clear();
         }
@@ -272,12 +273,7 @@ impl ReplicaSet {
     }
 
     fn failed_verifications(&self, key: &ObjectKey) -> usize {
-        self.failed_verifications
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(key)
-            .copied()
-            .unwrap_or(0)
+        lock(&self.failed_verifications).get(key).copied().unwrap_or(0)
     }
 
     fn location(&self) -> String {
@@ -300,12 +296,12 @@ impl ReplicaSet {
         success_count: usize,
         why: Vec<String>,
     ) -> StoreError {
-        let why = format!(
-            "{success_count} of {} required replicas succeeded: {}",
-            self.write_quorum(),
-            self.describe_failures(why)
-        );
-        self.quorum_error(key, action, why)
+        let (quorum, failures) = (self.write_quorum(), self.describe_failures(why));
+        self.quorum_error(
+            key,
+            action,
+            format!("{success_count} of {quorum} required replicas succeeded: {failures}"),
+        )
     }
 
     /// `why` has the errors of a request, each after its replica's name. Adds those of required replicas that were not asked.
@@ -317,6 +313,10 @@ impl ReplicaSet {
             others.filter_map(|one| Some(format!("{}: {}", one.spec.name, one.last_error()?))).collect();
         why.extend(other_errors);
         why.join("; ")
+    }
+
+    fn not_found(&self, key: &ObjectKey) -> StoreError {
+        StoreError::NotFound { location: self.location(), key: key.to_string() }
     }
 
     fn quorum_error(&self, key: impl ToString, action: &'static str, why: String) -> StoreError {

@@ -5,12 +5,13 @@
 //! Contested keys and decisions always need the quorum.
 
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::{Replica, ReplicaSet};
+use crate::sys::parallel::lock;
 
 #[derive(Debug, Default)]
 pub(super) struct OutageState {
@@ -28,7 +29,7 @@ impl ReplicaSet {
 
     /// Why a write has succeeded without the quorum, if one has.
     pub fn quorum_failure(&self) -> Option<String> {
-        self.outage.cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.outage.cause).clone()
     }
 
     pub(crate) fn is_below_quorum(&self) -> bool {
@@ -42,7 +43,7 @@ impl ReplicaSet {
     }
 
     pub(super) fn record_quorum_failure(&self, cause: String) {
-        self.outage.cause.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(cause);
+        lock(&self.outage.cause).get_or_insert(cause);
     }
 
     /// The names of the replicas that have the object `snapshot`, and each of `packs` and of the segments that any replica

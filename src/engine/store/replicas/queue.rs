@@ -11,7 +11,7 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use crate::base::time::Clock as _;
 use crate::store::key::ObjectKey;
@@ -21,6 +21,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, sync_dir};
 use crate::sys::lock::{FileLock, FileLockError, acquire_waiting};
+use crate::sys::parallel::lock;
 
 const JOURNAL_MAX_BYTES: u64 = 1 << 30;
 /// A journal is compacted once it exceeds `2 * entries + SLACK_LINES` lines.
@@ -70,39 +71,42 @@ impl ReplicaQueue {
     pub(crate) fn add(&self, key: &ObjectKey, operation: MissedOperation) -> SysResult<bool> {
         let entry = QueueEntry { operation, missed_at: SystemClock.now().seconds };
         // Many reads may miss the same object at once: only the first records it.
-        if self.pending().insert(key.clone(), entry).is_some_and(|before| before.operation == operation) {
+        if lock(&self.pending).insert(key.clone(), entry).is_some_and(|before| before.operation == operation)
+        {
             return Ok(false);
         }
         self.append(&entry.journal_line(key)).map(|()| true)
     }
 
     pub(crate) fn mark_done(&self, key: &ObjectKey) -> SysResult<()> {
-        if self.pending().remove(key).is_none() {
+        if lock(&self.pending).remove(key).is_none() {
             return Ok(());
         }
         self.append(&format!("end 0 {key}"))
     }
 
     pub(crate) fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
-        self.pending().clone()
+        lock(&self.pending).clone()
     }
 
     /// Whether the replica still has `key` although it was deleted.
     pub fn has_pending_delete(&self, key: &ObjectKey) -> bool {
-        self.pending().get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
+        lock(&self.pending).get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
     }
 
     /// Whether the replica has missed an object that `is_match`.
     pub(crate) fn has_pending_put(&self, is_match: impl Fn(&ObjectKey) -> bool) -> bool {
-        self.pending().iter().any(|(key, entry)| entry.operation == MissedOperation::Put && is_match(key))
+        lock(&self.pending)
+            .iter()
+            .any(|(key, entry)| entry.operation == MissedOperation::Put && is_match(key))
     }
 
     pub(crate) fn contains(&self, key: &ObjectKey) -> bool {
-        self.pending().contains_key(key)
+        lock(&self.pending).contains_key(key)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.pending().len()
+        lock(&self.pending).len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -112,12 +116,8 @@ impl ReplicaQueue {
     /// Reads what other processes have recorded, and rewrites the journal if most of it is obsolete.
     pub(crate) fn reload(&self) -> SysResult<()> {
         let Some(path) = &self.path else { return Ok(()) };
-        let _lock = self.lock(path)?;
-        let text = match read_bounded(path, JOURNAL_MAX_BYTES) {
-            Ok(text) => text,
-            Err(error) if error.is_not_found() => Vec::new(),
-            Err(error) => return Err(error),
-        };
+        let _lock = lock_journal(path)?;
+        let text = if path.exists() { read_bounded(path, JOURNAL_MAX_BYTES)? } else { Vec::new() };
         let (mut entries, line_count) = parse(&text);
         // Release 0.4 has queued every deletion for mirrors too; see `remove`.
         entries.retain(|key, entry| {
@@ -129,13 +129,13 @@ impl ReplicaQueue {
             let line = |(key, entry): (&ObjectKey, &QueueEntry)| format!("\n{} .", entry.journal_line(key));
             atomic_write(path, entries.iter().map(line).collect::<String>().as_bytes())?;
         }
-        *self.pending() = entries;
+        *lock(&self.pending) = entries;
         Ok(())
     }
 
     fn append(&self, line: &str) -> SysResult<()> {
         let Some(path) = &self.path else { return Ok(()) };
-        let _lock = self.lock(path)?;
+        let _lock = lock_journal(path)?;
         let is_new = !path.exists();
         let append = || {
             let mut file = OpenOptions::new()
@@ -149,22 +149,15 @@ impl ReplicaQueue {
             file.sync_data()
         };
         append().map_err(|error| SysError::at("write", path, error))?;
-        match path.parent() {
-            Some(parent) if is_new => sync_dir(parent),
-            _ => Ok(()),
-        }
+        path.parent().filter(|_| is_new).map_or(Ok(()), sync_dir)
     }
+}
 
-    fn lock(&self, path: &Path) -> SysResult<FileLock> {
-        acquire_waiting(&path.with_extension("lock")).map_err(|error| match error {
-            FileLockError::Sys(error) => error,
-            busy => SysError::at("lock", path, std::io::Error::other(busy.to_string())),
-        })
-    }
-
-    fn pending(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, QueueEntry>> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn lock_journal(path: &Path) -> SysResult<FileLock> {
+    acquire_waiting(&path.with_extension("lock")).map_err(|error| match error {
+        FileLockError::Sys(error) => error,
+        busy => SysError::at("lock", path, std::io::Error::other(busy.to_string())),
+    })
 }
 
 /// Replays a journal; returns the outstanding entries and the line count.

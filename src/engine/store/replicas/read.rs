@@ -266,10 +266,7 @@ impl ReplicaSet {
             read_state.missing_required_count + pending_deletes < self.read_quorum()
                 || proves_existence(error)
         });
-        failure.unwrap_or_else(|| StoreError::NotFound {
-            location: self.location(),
-            key: read_state.key.to_string(),
-        })
+        failure.unwrap_or_else(|| self.not_found(&read_state.key))
     }
 
     /// Tests with one small request whether a replica has recovered.

@@ -36,7 +36,7 @@ impl ReplicaSet {
     ) -> Result<Bytes, StoreError> {
         let member = &self.members[index];
         if member.queue.has_pending_delete(key) {
-            return Err(StoreError::NotFound { location: member.spec.url.clone(), key: key.to_string() });
+            return Err(self.not_found(key));
         }
         if member.state() == BreakerState::Open && !member.is_avoided_for_damage() {
             return Err(member.excluded_error());

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -20,6 +20,7 @@ use crate::store::replicas::queue::ReplicaQueue;
 use crate::store::replicas::spec::{ReplicaRole, ReplicaSpec, ReplicaTimeouts};
 use crate::store::replicas::speed::SpeedEstimate;
 use crate::store::{ObjectMeta, Store};
+use crate::sys::parallel::lock;
 
 /// Minimum speed tolerated from an unmeasured replica when another replica can be asked.
 const UNMEASURED_BYTES_PER_SECOND: u64 = 1 << 20;
@@ -116,12 +117,12 @@ impl Replica {
     }
 
     pub(crate) fn is_cold(&self, key: &ObjectKey) -> bool {
-        self.cold_keys.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
+        lock(&self.cold_keys).contains(key)
     }
 
     /// Records whether this replica's copy of `key` is warm.
     pub(crate) fn set_warm(&self, key: &ObjectKey, is_warm: bool) {
-        let mut cold_keys = self.cold_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cold_keys = lock(&self.cold_keys);
         if is_warm {
             cold_keys.remove(key);
         } else {
@@ -151,24 +152,24 @@ impl Replica {
     pub fn last_error(&self) -> Option<String> {
         match &*self.store.read().unwrap_or_else(PoisonError::into_inner) {
             Err(why) => Some(why.clone()),
-            Ok(_) => self.metrics().last_error.clone(),
+            Ok(_) => lock(&self.metrics).last_error.clone(),
         }
     }
 
     pub(crate) fn state(&self) -> BreakerState {
         match self.store() {
-            Some(_) => self.metrics().breaker.state(self.created_at.elapsed()),
+            Some(_) => lock(&self.metrics).breaker.state(self.created_at.elapsed()),
             None => BreakerState::Open,
         }
     }
 
     /// Whether the breaker opened because of damaged data rather than failed requests.
     pub(crate) fn is_avoided_for_damage(&self) -> bool {
-        self.store().is_some() && self.metrics().breaker.opened_by_damage
+        self.store().is_some() && lock(&self.metrics).breaker.opened_by_damage
     }
 
     pub(crate) fn allow_request(&self) -> bool {
-        self.store().is_some() && self.metrics().breaker.allow_request(self.created_at.elapsed())
+        self.store().is_some() && lock(&self.metrics).breaker.allow_request(self.created_at.elapsed())
     }
 
     /// Whether to include it in requests to all replicas. Returning damaged data does not exclude it.
@@ -178,23 +179,23 @@ impl Replica {
 
     pub(crate) fn read_candidate(&self) -> ReadCandidate<'_> {
         let state = self.state();
-        let outstanding_bytes = self.outstanding_bytes.load(Ordering::Relaxed);
-        let (name, weight) = (self.spec.name.as_str(), self.spec.weight);
-        let in_flight_requests = self.in_flight_requests.load(Ordering::Relaxed);
         ReadCandidate {
-            name,
-            weight,
+            name: &self.spec.name,
+            weight: self.spec.weight,
             state,
-            speed: self.metrics().speed,
-            in_flight_requests,
-            outstanding_bytes,
+            speed: lock(&self.metrics).speed,
+            in_flight_requests: self.in_flight_requests.load(Ordering::Relaxed),
+            outstanding_bytes: self.outstanding_bytes.load(Ordering::Relaxed),
         }
     }
 
     /// How long a read of `bytes` may take if no other replica is left to ask.
     pub(crate) fn read_timeout(&self, bytes: u64) -> Duration {
-        self.timeouts.read_timeout
-            + Duration::from_secs(bytes / self.timeouts.slowest_bytes_per_second.max(1))
+        self.timeouts.read_timeout + self.slowest_transfer(bytes)
+    }
+
+    fn slowest_transfer(&self, bytes: u64) -> Duration {
+        Duration::from_secs(bytes / self.timeouts.slowest_bytes_per_second.max(1))
     }
 
     /// How long a read may take if another replica can be asked; `late` is when it counts as late.
@@ -207,15 +208,9 @@ impl Replica {
         }
     }
 
-    /// How long a write of `bytes` may take.
-    fn write_timeout(&self, bytes: u64) -> Duration {
-        self.timeouts.write_timeout
-            + Duration::from_secs(bytes / self.timeouts.slowest_bytes_per_second.max(1))
-    }
-
     /// How long a read of `bytes` may take before it counts as late.
     pub(crate) fn hedge_threshold(&self, bytes: u64) -> Option<Duration> {
-        self.metrics().speed.hedge_threshold(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
+        lock(&self.metrics).speed.hedge_threshold(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
     }
 
     /// Sends a request with timeout `timeout`. If `bytes` is given, also measures the read speed.
@@ -237,33 +232,19 @@ impl Replica {
             let source = std::io::Error::new(std::io::ErrorKind::TimedOut, why);
             Err(StoreError::Io { location, key: "the replica".into(), action: "use", source })
         });
-        let mut metrics = self.metrics();
-        match &result {
-            Ok(_) => {
-                metrics.last_response_at = Some(Instant::now());
-                metrics.breaker.record_success();
-                if let Some(bytes) = bytes {
-                    metrics.speed.record(bytes, elapsed);
-                }
-                metrics.last_error = None;
-            }
-            Err(error)
-                if is_definite_response(error)
-                    || error.is_unreadable()
-                    || matches!(error, StoreError::Cold { .. }) =>
-            {
-                metrics.last_response_at = Some(Instant::now());
-                metrics.breaker.record_success();
-                if bytes.is_some() {
-                    metrics.speed.record(0, elapsed);
-                }
-            }
-            Err(error) => {
-                metrics.breaker.record_failure(self.created_at.elapsed());
-                metrics.last_error = Some(chain(error));
-            }
+        let is_response = |error: &StoreError| {
+            is_definite_response(error) || error.is_unreadable() || matches!(error, StoreError::Cold { .. })
+        };
+        let mut metrics = lock(&self.metrics);
+        if let Some(error) = result.as_ref().err().filter(|error| !is_response(error)) {
+            metrics.breaker.record_failure(self.created_at.elapsed());
+            metrics.last_error = Some(chain(error));
+        } else {
+            metrics.last_response_at = Some(Instant::now());
+            metrics.breaker.record_success();
+            metrics.last_error.take_if(|_| result.is_ok());
+            bytes.inspect(|bytes| metrics.speed.record(if result.is_ok() { *bytes } else { 0 }, elapsed));
         }
-        drop(metrics);
         result
     }
 
@@ -284,7 +265,7 @@ impl Replica {
         body: Bytes,
         overwrite: bool,
     ) -> Result<(), StoreError> {
-        let timeout = self.write_timeout(body.len() as u64);
+        let timeout = self.timeouts.write_timeout + self.slowest_transfer(body.len() as u64);
         let request = |store: Arc<dyn Store>| async move {
             if overwrite {
                 store.put(key, body).await
@@ -344,19 +325,19 @@ impl Replica {
     /// Records that a write to this replica continues in the background.
     pub(crate) fn record_background_write(&self) {
         self.background_writes.fetch_add(1, Ordering::SeqCst);
-        self.metrics().backgrounded_at = Some(Instant::now());
+        lock(&self.metrics).backgrounded_at = Some(Instant::now());
     }
 
     /// How long the replica has been silent while writes to it continue in the background.
     pub(crate) fn time_without_response(&self) -> Option<Duration> {
-        let metrics = self.metrics();
+        let metrics = lock(&self.metrics);
         let since = metrics.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
         metrics.last_response_at.is_none_or(|answered| answered < since).then(|| since.elapsed())
     }
 
     /// Records that a request was abandoned because enough other replicas had answered much earlier.
     pub(crate) fn record_too_slow(&self) {
-        let mut metrics = self.metrics();
+        let mut metrics = lock(&self.metrics);
         metrics.breaker.record_failure(self.created_at.elapsed());
         metrics.last_error = Some("it was too slow".into());
     }
@@ -364,7 +345,7 @@ impl Replica {
     /// Records that this replica's copy of `key` is damaged, or was damaged in transit.
     pub(crate) fn record_damage(&self, key: &ObjectKey) {
         let damage_count = self.damaged_reads.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        let mut metrics = self.metrics();
+        let mut metrics = lock(&self.metrics);
         metrics.breaker.record_damage(self.created_at.elapsed(), damage_count);
         metrics.last_error = Some(format!("it returned a damaged copy of {key}"));
     }
@@ -374,10 +355,6 @@ impl Replica {
         let source = std::io::Error::new(std::io::ErrorKind::NotConnected, why);
         let location = format!("replica {} ({})", self.spec.name, self.spec.url);
         StoreError::Io { location, key: "the replica".into(), action: "use", source }
-    }
-
-    fn metrics(&self) -> MutexGuard<'_, ReplicaMetrics> {
-        self.metrics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

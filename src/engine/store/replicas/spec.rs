@@ -117,7 +117,7 @@ pub struct ReplicaSetOptions {
     pub awaits_all: bool,
 }
 
-pub(crate) fn majority(count: usize) -> usize {
+pub fn majority(count: usize) -> usize {
     count / 2 + 1
 }
 

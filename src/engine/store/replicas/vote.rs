@@ -3,8 +3,7 @@
 //! A vote is the body that a required replica holds under a key. It is cast once and does not change, so what
 //! was chosen stays chosen: anybody who sees more votes later gets the same body.
 
-use std::collections::HashSet;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +17,7 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::queue::MissedOperation;
 use crate::store::replicas::replica::Replica;
 use crate::store::replicas::spec::majority;
+use crate::sys::parallel::lock;
 
 /// The largest body under a contested key.
 const BODY_MAX_BYTES: u64 = limits::SNAPSHOT_MAX_BYTES;
@@ -100,13 +100,9 @@ impl ReplicaSet {
         }
     }
 
-    fn undecided_keys(&self) -> MutexGuard<'_, HashSet<ObjectKey>> {
-        self.undecided_keys.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// True if the last read of `key` returned a body that may have lost the vote, or may still lose it.
     pub(crate) fn is_undecided(&self, key: &ObjectKey) -> bool {
-        self.undecided_keys().contains(key)
+        lock(&self.undecided_keys).contains(key)
     }
 
     /// Proposes `body`, which some replica holds, to those that have not voted: its writer may have died
@@ -144,7 +140,7 @@ impl ReplicaSet {
             }
             if let Some(body) = winning_body(&votes) {
                 self.queue_losers(key, &votes, body);
-                self.undecided_keys().remove(key);
+                lock(&self.undecided_keys).remove(key);
                 return Ok(body.clone());
             }
         }
@@ -152,7 +148,7 @@ impl ReplicaSet {
             if votes.iter().flatten().count() + missing_count < votes.len() {
                 self.mark_incomplete();
             }
-            self.undecided_keys().insert(key.clone());
+            lock(&self.undecided_keys).insert(key.clone());
             return Ok(body.clone());
         }
         for mirror in self.members.iter().filter(|member| !member.is_required()) {
@@ -170,7 +166,7 @@ impl ReplicaSet {
         match failures.into_iter().next() {
             Some(error @ StoreError::TooLarge { .. }) => Err(error),
             Some(error) if missing_count < self.read_quorum() => Err(error),
-            _ => Err(StoreError::NotFound { location: self.location(), key: key.to_string() }),
+            _ => Err(self.not_found(key)),
         }
     }
 

@@ -56,10 +56,7 @@ impl ReplicaSet {
         let started_at = Instant::now();
         let targets = self.write_targets(key);
         let mut progress = PutProgress {
-            outcomes: targets
-                .iter()
-                .map(|selected| if *selected { None } else { Some(PutOutcome::Failed) })
-                .collect(),
+            outcomes: targets.iter().map(|is_target| (!is_target).then_some(PutOutcome::Failed)).collect(),
             queued: targets.iter().map(|_| Arc::default()).collect(),
             errors: Vec::new(),
         };
@@ -127,34 +124,21 @@ impl ReplicaSet {
 
     /// Which replicas to write to: all but those whose requests fail, unless the quorum needs them.
     fn write_targets(&self, key: &ObjectKey) -> Vec<bool> {
-        let mut selected: Vec<bool> = self
-            .members
-            .iter()
-            .map(|member| {
-                member.background_writes.load(Ordering::SeqCst) < BACKGROUND_WRITES_MAX
-                    && member.is_participating()
-            })
-            .collect();
-        if self.is_below_quorum() {
-            // A full store may still accept a snapshot's record, which is worthless without its data.
-            let is_behind = |member: &Replica| member.is_required() && member.lacks_data();
-            return selected
-                .iter()
-                .zip(&self.members)
-                .map(|(is_up, one)| *is_up && !is_behind(one))
-                .collect();
-        }
-        // The same holds for a mirror, and for the record's spare copy. It gets both from its queue, after the data.
         let is_snapshot = sidecar::object_of(key).as_ref().unwrap_or(key).kind() == ObjectKind::Snapshot;
-        for (is_selected, member) in selected.iter_mut().zip(&self.members) {
-            *is_selected &= member.is_required() || !is_snapshot || !member.lacks_data();
-        }
-        let is_required = |at: &usize| self.members[*at].is_required();
-        let selected_required = (0..selected.len()).filter(is_required).filter(|at| selected[*at]).count();
-        if selected_required < self.write_quorum() {
-            (0..selected.len())
-                .filter(is_required)
-                .for_each(|at| selected[at] = self.members[at].store().is_some());
+        let is_below_quorum = self.is_below_quorum();
+        // A full store may still accept a snapshot's record and its spare copy, which are worthless without their data. A
+        // replica that lacks data gets them from its queue, after the data.
+        let needs_data_first = |member: &Replica| {
+            if is_below_quorum { member.is_required() } else { is_snapshot && !member.is_required() }
+        };
+        let mut selected = Vec::from_iter(self.members.iter().map(|member| {
+            member.background_writes.load(Ordering::SeqCst) < BACKGROUND_WRITES_MAX
+                && member.is_participating()
+                && !(needs_data_first(member) && member.lacks_data())
+        }));
+        let required = || (0..self.members.len()).filter(|at| self.members[*at].is_required());
+        if !is_below_quorum && required().filter(|at| selected[*at]).count() < self.write_quorum() {
+            required().for_each(|at| selected[at] = self.members[at].store().is_some());
         }
         selected
     }
@@ -209,12 +193,8 @@ impl ReplicaSet {
             if progress.outcomes[index].is_none() {
                 let outcome = self.classify_result(index, result, &mut progress.errors);
                 progress.outcomes[index] = Some(outcome);
-                self.finish_background_write(
-                    index,
-                    &progress.queued[index],
-                    key,
-                    matches!(outcome, PutOutcome::Created | PutOutcome::Exists),
-                );
+                let has_arrived = matches!(outcome, PutOutcome::Created | PutOutcome::Exists);
+                self.finish_background_write(index, &progress.queued[index], key, has_arrived);
             }
         }
     }
@@ -241,38 +221,33 @@ impl ReplicaSet {
         progress: PutProgress,
         overwrite: bool,
     ) -> Result<(), StoreError> {
-        let outcomes = &progress.outcomes;
-        let (created_count, present_count) = (
-            self.count_required_with(outcomes, &[PutOutcome::Created]),
-            self.count_required_with(outcomes, &[PutOutcome::Created, PutOutcome::Exists]),
-        );
-        if created_count >= self.write_quorum() {
+        use PutOutcome::{Created, Exists};
+        let (outcomes, quorum) = (&progress.outcomes, self.write_quorum());
+        let created_count = self.count_required_with(outcomes, &[Created]);
+        let members_with = |is_match: fn(Option<PutOutcome>) -> bool| {
+            self.members
+                .iter()
+                .zip(outcomes)
+                .filter(move |(_, put)| is_match(**put))
+                .map(|(member, _)| member)
+        };
+        let queue = |member: &Arc<Replica>| self.record_missed(member, key, MissedOperation::Put);
+        if created_count >= quorum {
             // An existing object may have a different body, so queue it for replacement too.
-            let has_missed = |put: &Option<PutOutcome>| {
-                matches!(put, Some(PutOutcome::Failed | PutOutcome::Ambiguous | PutOutcome::Exists))
-            };
-            for (member, _) in self.members.iter().zip(outcomes).filter(|(_, put)| has_missed(put)) {
-                self.record_missed(member, key, MissedOperation::Put);
-            }
+            members_with(|put| put.is_some_and(|put| put != Created)).for_each(queue);
             return Ok(());
         }
-        if present_count >= self.write_quorum() {
+        if self.count_required_with(outcomes, &[Created, Exists]) >= quorum {
             // The key is taken. Remove the copies just written, which may differ from the existing object.
-            for (member, _) in
-                self.members.iter().zip(outcomes).filter(|(_, put)| **put == Some(PutOutcome::Created))
-            {
+            for member in Vec::from_iter(members_with(|put| put == Some(Created))) {
                 // If that fails, the queue replaces the object later.
                 let _ = member.delete(key).await;
-                self.record_missed(member, key, MissedOperation::Put);
+                queue(member);
             }
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
-        if self.may_miss_quorum(key) && outcomes.contains(&Some(PutOutcome::Created)) {
-            for (member, _) in
-                self.members.iter().zip(outcomes).filter(|(_, put)| **put != Some(PutOutcome::Created))
-            {
-                self.record_missed(member, key, MissedOperation::Put);
-            }
+        if self.may_miss_quorum(key) && outcomes.contains(&Some(Created)) {
+            members_with(|put| put != Some(Created)).for_each(queue);
             self.record_quorum_failure(self.describe_failures(progress.errors));
             return Ok(());
         }
