@@ -5,7 +5,7 @@
 //! label.
 
 use std::collections::HashSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::monitor::LocalDir;
@@ -39,7 +39,6 @@ use crate::exit::Failure;
 use crate::{Context, RepositoryChoice};
 
 const ROTATION_FILE: &str = "disks";
-const LABEL_FILE: &str = "disk";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
 pub fn load(context: &Context, location: &str) -> DiskRotation {
@@ -171,9 +170,13 @@ fn update_replica_disks(
     let updated = members.iter().filter_map(|member| {
         let (dir, store) = directory_of(&member.spec.url).zip(member.store())?;
         let (location, now) = (replica_key(&store.location()), context.clock.now());
-        let label = load_or_create_label(&dir, load(context, &location).next_unused_name(&member.spec.name))?;
+        let (known, was_labelled) = (load(context, &location), label_file(&dir).exists());
+        let label = load_or_create_label(&dir, known.next_unused_name(&member.spec.name))?;
+        let was_added_elsewhere = was_labelled && known.disks.iter().all(|disk| disk.id != label.id);
         let slots = Client::new(store).ok().and_then(|own| list_slots(&own).ok()).unwrap_or_default();
         Some(update(context, &location, |all| {
+            // Only the machine that has added this disk knows whether it has replaced one that was failing.
+            all.disks.iter_mut().for_each(|disk| disk.is_incomplete &= !was_added_elsewhere);
             let disk = all.record_connected(config.public.id, label.clone(), now);
             disk.is_removed = false;
             disk.slots = slots.iter().map(|slot| slot.name.clone()).collect();
@@ -210,8 +213,8 @@ pub fn record_incomplete(
     is_complete: impl Fn(&str) -> Option<bool>,
 ) {
     for (spec, status) in choice.replicas.iter().zip(rotations(context, choice)) {
-        let label_file = directory_of(&spec.url).map(|dir| dir.join(RESERVED_SEGMENT).join(LABEL_FILE));
-        let label = label_file.and_then(|file| read_json::<DiskLabel>(&file, FILE_MAX_BYTES));
+        let label =
+            directory_of(&spec.url).and_then(|dir| read_json::<DiskLabel>(&label_file(&dir), FILE_MAX_BYTES));
         if let (Some(label), Some(id), Some(is_complete)) =
             (label, status.rotation.repository, is_complete(&spec.name))
         {
@@ -233,9 +236,13 @@ pub fn record_check(context: &Context, disk: (&Client, &Config), is_damaged: boo
     });
 }
 
+fn label_file(dir: &Path) -> PathBuf {
+    dir.join(RESERVED_SEGMENT).join("disk")
+}
+
 /// Returns the label of the replica in `dir`, creating one with `name` if there is none.
 fn load_or_create_label(dir: &Path, name: String) -> Option<DiskLabel> {
-    let file = dir.join(RESERVED_SEGMENT).join(LABEL_FILE);
+    let file = label_file(dir);
     if !file.exists() {
         create_private(&file, &serde_json::to_vec(&DiskLabel::new(name)).ok()?).ok()?;
     }
@@ -244,7 +251,7 @@ fn load_or_create_label(dir: &Path, name: String) -> Option<DiskLabel> {
 
 /// Lets the replica in `dir` count as a new disk.
 pub fn remove_label(dir: &Path) -> Result<(), Failure> {
-    Ok(remove_if_present(&dir.join(RESERVED_SEGMENT).join(LABEL_FILE))?)
+    Ok(remove_if_present(&label_file(dir))?)
 }
 
 /// Copies to a reconnected disk the keys that changed in its absence, before any key is tried on it.

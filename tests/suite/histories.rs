@@ -440,3 +440,20 @@ fn a_mirror_that_lacks_the_kits_key_leaves_no_alarm_about_the_kit_once_it_has_ca
     let status = site.ends(0, "status").stdout;
     assert!(!status.contains("lifeboat kit create"), "{status}");
 }
+
+#[test]
+fn a_disk_that_one_host_has_replaced_leaves_no_alarm_on_another() {
+    let site = with_mirror();
+    site.write("other.toml", &site.read(CONFIG).replace("[job.files]", "[job.files]\nhost = 'other'"));
+    let as_other =
+        |status, line| site.ends(status, &format!("{line} --config other.toml --state-dir other")).stdout;
+    fs::remove_dir_all(site.0.path("mirror/packs")).unwrap();
+    site.write("mirror/packs", "no directory");
+    site.write("data/file.txt", "later");
+    as_other(6, "backup files");
+    site.rename("mirror", "broken");
+    site.change(0, "--mirror mirror");
+    as_other(0, "backup files");
+    let status = as_other(0, "status");
+    assert!(!status.contains("could not take"), "{status}");
+}
