@@ -1,6 +1,5 @@
 //! Brings back the replicas that are left out because they have diverged; see `maintain::replicas::reconcile`.
 
-use engine::base::ids::SnapshotId;
 use engine::base::monitor::MonitorEvent;
 use engine::base::role::Role;
 use engine::maintain::replicas::reconcile::{ReconcileContext, reconcile};
@@ -13,13 +12,18 @@ use crate::exit::Failure;
 use crate::{Context, RepositoryChoice, opening, replicas};
 
 /// Reconciles each replica that `client`, which was opened from `choice`, has left out. Returns true if `choice` has to be
-/// opened again. One that stays out is reported like any replica that is down.
-pub fn reconcile_replicas(context: &Context, choice: &RepositoryChoice, client: &Client) -> bool {
+/// opened again. One that stays out is reported like any replica that is down. See [`ReconcileContext`] for `deletes_revoked`.
+pub fn reconcile_replicas(
+    context: &Context,
+    choice: &RepositoryChoice,
+    client: &Client,
+    deletes_revoked: bool,
+) -> bool {
     let Some(set) = client.replica_set() else { return false };
     let mut has_changed = false;
     for (member, _) in set.diverged_members() {
         let name = &member.spec.name;
-        match reconcile_replica(context, choice, name) {
+        match reconcile_replica(context, choice, name, deletes_revoked) {
             Ok(is_reconciled) => has_changed |= is_reconciled,
             Err(failure) => {
                 context.output.warning(&format!("{name} stays apart: {}", escape::text(failure.message())))
@@ -30,7 +34,12 @@ pub fn reconcile_replicas(context: &Context, choice: &RepositoryChoice, client: 
 }
 
 /// Returns false if too few required replicas are there to take the snapshots of the replica `name`.
-fn reconcile_replica(context: &Context, choice: &RepositoryChoice, name: &str) -> Result<bool, Failure> {
+fn reconcile_replica(
+    context: &Context,
+    choice: &RepositoryChoice,
+    name: &str,
+    deletes_revoked: bool,
+) -> Result<bool, Failure> {
     let repository = opening::open_choice(context, choice, Role::Maintainer)?;
     let set = replicas::replica_set(repository.client())?;
     // The record above an earlier replica may follow this one too.
@@ -44,7 +53,7 @@ fn reconcile_replica(context: &Context, choice: &RepositoryChoice, name: &str) -
     let alone = |store| Ok::<_, Failure>(Client::new(store)?.with_interrupt(context.interrupt_flag()));
     // If the quorum needs the replica that is left out, nobody else can write either.
     let target = if set.has_quorum() { repository.clone() } else { repository.with_client(alone(first)?) };
-    reconcile_store(context, &target, (&alone(other.store.clone())?, name))?;
+    reconcile_store(context, &target, (&alone(other.store.clone())?, name), deletes_revoked)?;
     Ok(true)
 }
 
@@ -53,21 +62,23 @@ pub fn reconcile_store(
     context: &Context,
     repository: &Repository,
     (other, name): (&Client, &str),
+    deletes_revoked: bool,
 ) -> Result<(), Failure> {
     let (_lock, progress) = (lock_epochs(repository)?, context.output.progress());
     progress.event(MonitorEvent::Stage("copying"));
     let (interrupt, now) = (context.interrupt()?, context.clock.now());
-    let report = reconcile(repository, other, ReconcileContext { monitor: &*progress, interrupt, now });
+    let secured = reconcile(
+        repository,
+        other,
+        ReconcileContext { monitor: &*progress, interrupt, now, deletes_revoked },
+    );
     progress.finish();
-    let (report, name) =
-        (report.map_err(|error| Failure::from_error(error.kind(), &error))?, escape::text(name));
-    if !report.secured.is_empty() {
-        let count = format::pluralize(report.secured.len() as u64, "snapshot was", "snapshots were");
-        context.output.note(&format!("{count} copied from {name}, which had another history"));
-    }
-    if !report.revoked.is_empty() {
-        let ids = Vec::from_iter(report.revoked.iter().map(SnapshotId::short)).join(", ");
-        context.output.warning(&format!("these snapshots are void, because their key was removed: {ids}"));
+    let secured = secured.map_err(|error| Failure::from_error(error.kind(), &error))?;
+    if !secured.is_empty() {
+        let count = format::pluralize(secured.len() as u64, "snapshot was", "snapshots were");
+        context
+            .output
+            .note(&format!("{count} copied from {}, which had another history", escape::text(name)));
     }
     Ok(())
 }

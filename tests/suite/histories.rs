@@ -457,3 +457,27 @@ fn a_disk_that_one_host_has_replaced_leaves_no_alarm_on_another() {
     let status = as_other(0, "status");
     assert!(!status.contains("could not take"), "{status}");
 }
+
+#[test]
+fn the_last_snapshots_of_a_removed_key_stay_on_their_disk_until_they_are_given_up() {
+    let site = with_two_disks();
+    let keys = site.ends(0, "key list").stdout;
+    let lost = keys
+        .split_whitespace()
+        .find(|word| word.starts_with("restorer-") && !word.contains("-kit-"))
+        .unwrap();
+    recover_from_older_disk(&site);
+    site.ends(0, &format!("key remove {lost}"));
+    site.ends(0, "prune");
+    site.swap("older", "newer");
+    let before = site.names_in("mirror");
+    site.write("data/file.txt", "wednesday");
+    assert!(site.ends(6, "backup files").stderr.contains("--delete-revoked"));
+    site.ends(6, "replica sync");
+    assert_eq!(site.names_in("mirror"), before);
+    assert_eq!(site.days_alone("mirror"), "data monday tuesday");
+    site.ends(0, "replica sync --delete-revoked");
+    site.back_up(0, "thursday");
+    assert!(site.days("").ends_with("wednesday thursday"));
+    site.ends(0, "check --read-data --replicas");
+}

@@ -188,6 +188,7 @@ fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context
     }
     let outcome = replica::run(
         &replica::ReplicaCommand::Sync(ReplicaSyncArgs {
+            delete_revoked: false,
             names: vec![spec.name.clone()],
             deep: false,
             from: None,

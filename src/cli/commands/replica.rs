@@ -77,6 +77,10 @@ pub struct ReplicaSyncArgs {
     /// Also copy objects that only this replica has, if it is not known whether the others have lost them
     #[arg(long, value_name = "NAME")]
     pub from: Option<String>,
+
+    /// If a replica has another history, delete the snapshots of one side whose key the other side has removed
+    #[arg(long)]
+    pub delete_revoked: bool,
 }
 
 #[derive(Clone, Debug, clap::Args)]

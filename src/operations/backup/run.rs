@@ -342,7 +342,7 @@ impl<'a> JobRun<'a> {
         let open =
             || opening::repository_for(self.context, self.job.map(|(_, job)| job), OpenPurpose::Backup);
         let mut repository = open()?;
-        if histories::reconcile_replicas(self.context, &self.choice()?, repository.client()) {
+        if histories::reconcile_replicas(self.context, &self.choice()?, repository.client(), false) {
             repository = open()?;
         }
         self.repository_access.replace(RepositoryAccess::Open(Box::new(repository.clone())));

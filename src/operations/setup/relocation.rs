@@ -70,7 +70,7 @@ pub(crate) fn move_repository(
     let target_choice = RepositoryChoice { url: url.to_owned(), replicas: Vec::new(), ..choice.clone() };
     let open = || opening::open_choice(context, &choice, Role::Restorer);
     let source = match open() {
-        Ok(source) if histories::reconcile_replicas(context, &choice, source.client()) => open()?,
+        Ok(source) if histories::reconcile_replicas(context, &choice, source.client(), false) => open()?,
         Ok(source) => source,
         Err(failure) => {
             let Some(copy) = open_copy(&choice, &target_choice, context) else {
@@ -352,7 +352,7 @@ fn copy(
     let mut result = run();
     if matches!(result, Err(ReconcileError::Diverged)) {
         let old = (source.client(), "the old store");
-        match histories::reconcile_store(context, &source.moved_to(target.clone())?, old) {
+        match histories::reconcile_store(context, &source.moved_to(target.clone())?, old, false) {
             Ok(()) => result = run(),
             Err(_) if accepts_loss => return Ok(None),
             Err(failure) => {

@@ -63,7 +63,7 @@ pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMe
     let choice = &RepositoryChoice { replica_options, ..choice };
     let open = || opening::store(context, choice, ExpectedContents::RepositoryToFill(&args.names));
     let mut client = open()?;
-    if histories::reconcile_replicas(context, choice, &client) {
+    if histories::reconcile_replicas(context, choice, &client, args.delete_revoked) {
         client = open()?;
     }
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
@@ -116,7 +116,8 @@ pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMe
     let replica = |state: &ReplicaState| match synced.iter().find(|one| one.name == state.name) {
         Some(one) => ReplicaHealth {
             name: one.name.clone(),
-            is_up: one.stats.failures.is_empty(),
+            // A copy also fails if the replica that has the object cannot be used.
+            is_up: one.stats.failures.is_empty() || state.is_reachable && state.error.is_none(),
             missing_objects: one.stats.remaining_objects,
         },
         None => ReplicaHealth::from(state),

@@ -31,6 +31,11 @@ pub enum ReconcileError {
     RotatedApart,
     #[error("this machine's key was removed there; use a key that both stores accept")]
     Revoked,
+    #[error(
+        "only one side has the snapshots {ids}, and the other has removed their key; restore or copy what you need from \
+         that store alone, and then delete them with `lifeboat replica sync --delete-revoked`"
+    )]
+    RevokedSnapshots { ids: String },
     #[error("a prune has not finished; run `lifeboat prune` first")]
     Pruning,
     #[error("{location} does not have enough space for its snapshots")]
@@ -54,6 +59,7 @@ impl ReconcileError {
             Self::Snapshots(error) => error.kind(),
             Self::Data(error) => error.kind(),
             Self::Diverged | Self::Unsettled => ErrorKind::Busy,
+            Self::RevokedSnapshots { .. } => ErrorKind::Waiting,
             Self::Revoked => ErrorKind::Key,
             Self::Pruning | Self::Changed => ErrorKind::Deferred,
             Self::RotatedApart | Self::NoRoom { .. } => ErrorKind::Failed,

@@ -31,23 +31,17 @@ pub struct ReconcileContext<'a> {
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
     pub now: Timestamp,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReconcileReport {
-    /// The snapshots that only the other store had.
-    pub secured: Vec<SnapshotId>,
-    /// The snapshots that are void, because the other history has removed their key.
-    pub revoked: Vec<SnapshotId>,
+    /// Consent to lose the snapshots that count on one side, and whose key the other has removed.
+    pub deletes_revoked: bool,
 }
 
 /// If `other` has diverged from or is ahead of the store of `repository`, secures its snapshots there, and leaves it behind. That needs a
-/// maintainer's key.
+/// maintainer's key. Returns the snapshots that only `other` had.
 pub fn reconcile(
     repository: &Repository,
     other: &Client,
     context: ReconcileContext<'_>,
-) -> Result<ReconcileReport, ReconcileError> {
+) -> Result<Vec<SnapshotId>, ReconcileError> {
     let client = repository.client();
     let histories = || {
         let read = |client| StoreHistory::read(client, &repository.config().public);
@@ -55,7 +49,7 @@ pub fn reconcile(
     };
     let (their_history, own_history) = histories()?;
     match standing(&their_history, &own_history) {
-        Standing::Equal | Standing::Behind => return Ok(ReconcileReport::default()),
+        Standing::Equal | Standing::Behind => return Ok(Vec::new()),
         Standing::Unknown(error) => return Err(error.into()),
         Standing::Ahead | Standing::Diverged => {}
     }
@@ -76,7 +70,13 @@ pub fn reconcile(
         return Err(ReconcileError::Revoked);
     }
     let secure_data = |ours: &MergeSide| {
-        let packs = packs_of(&Merge::of(ours, &theirs), (&source, client), context.interrupt)?;
+        let merge = Merge::of(ours, &theirs);
+        // A thief may have made them, so they never count again. But this may be their only copy.
+        if !merge.revoked.is_empty() && !context.deletes_revoked {
+            let ids = Vec::from_iter(merge.revoked.iter().map(SnapshotId::short)).join(", ");
+            return Err(ReconcileError::RevokedSnapshots { ids });
+        }
+        let packs = packs_of(&merge, (&source, client), context.interrupt)?;
         ensure_no_prune_takes(&packs, ours.epoch(), &target)?;
         copy(&|key| pack_name(key.as_str()).is_some_and(|name| packs.contains(&name)))?;
         Ok::<_, ReconcileError>(packs)
@@ -99,7 +99,7 @@ pub fn reconcile(
     copy(&|key| parse_key(key.as_str()).is_some_and(|(_, id)| secured.contains(&id)))?;
     let (their_history, own_history) = histories()?;
     match standing(&their_history, &own_history) {
-        Standing::Behind => Ok(ReconcileReport { secured, revoked: merge.revoked }),
+        Standing::Behind => Ok(secured),
         Standing::Unknown(error) => Err(error.into()),
         _ => Err(ReconcileError::Changed),
     }

@@ -127,6 +127,7 @@ impl Site {
                 monitor: &NullMonitor,
                 interrupt: &world.interrupt,
                 now: world.clock.now(),
+                deletes_revoked: false,
             };
             reconcile(&repository, &Client::new(other.store.clone()).unwrap(), context)
                 .map_err(|error| format!("reconcile: {error:?}"))?;
