@@ -481,3 +481,30 @@ fn the_last_snapshots_of_a_removed_key_stay_on_their_disk_until_they_are_given_u
     assert!(site.days("").ends_with("wednesday thursday"));
     site.ends(0, "check --read-data --replicas");
 }
+
+#[test]
+fn latest_is_the_last_backup_although_a_rollback_has_reused_the_numbers_of_snapshots() {
+    let site = with_mirror();
+    site.back_up(0, "monday");
+    site.copy("repo", "repo-image");
+    site.copy(".local", "state-image");
+    for day in ["tuesday", "wednesday", "thursday", "friday"] {
+        site.back_up(0, day);
+    }
+    site.rename("mirror", "drawer");
+    for (live, image) in [("repo", "repo-image"), (".local", "state-image")] {
+        fs::remove_dir_all(site.0.path(live)).unwrap();
+        site.rename(image, live);
+    }
+    for day in ["saturday", "sunday"] {
+        site.back_up(6, day);
+    }
+    site.rename("drawer", "mirror");
+    site.ends(0, "replica sync");
+    assert_eq!(site.ends(0, "cat latest:@/data/file.txt").stdout, "sunday");
+    site.back_up(0, "next week");
+    site.ends(0, "forget files");
+    // Without the snapshots that share a number, only the last one's own number shows that it is the newest.
+    site.ends(0, "forget latest~1 latest~2 --yes");
+    assert_eq!(site.ends(0, "cat latest:@/data/file.txt").stdout, "next week");
+}

@@ -41,7 +41,14 @@ pub(super) fn kept_for_other_machines(
 /// machine that was rolled back; its next backup settles that.
 pub(super) fn has_clones(snapshots: &[&Snapshot], now: Timestamp) -> bool {
     let newest = snapshots.iter().max_by_key(|one| one.time).map(|one| one.id);
-    let pairs = alternations(snapshots);
+    let mut pairs = alternations(snapshots);
+    // One state directory has two values of `since` only after a rollback with the store.
+    let origin = |one: &Snapshot| {
+        one.machine.as_ref().and_then(|machine| Some((machine.tally.clone()?.token, machine.since)))
+    };
+    pairs.retain(|(one, next)| {
+        origin(one).zip(origin(next)).is_none_or(|(one, next)| one.0 != next.0 || one.1 == next.1)
+    });
     let recent: Vec<_> = pairs.iter().filter(|(_, next)| next.time.plus(CLONE_ACTIVE_PERIOD) > now).collect();
     recent.len() > 1 || recent.iter().any(|(one, next)| [Some(one.id), Some(next.id)].contains(&newest))
 }

@@ -122,10 +122,13 @@ impl ChainLock {
             Some(head) if follows_loss || newest.is_none() && records.is_none() => Some(head.hash),
             _ => newest.map(|(_, hash)| hash),
         };
-        let last_sequence = match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)) {
-            Some(head) => head.sequence,
-            None => head.as_ref().map_or(0, |head| head.sequence).max(sequence_above_all(&listed)),
-        };
+        // A replica may have brought snapshots with higher numbers and older dates, which a rollback had taken away.
+        let knows_all = |head: &&ChainHead| unknown_ids(ids.clone(), head).is_empty();
+        let last_sequence =
+            match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)).filter(knows_all) {
+                Some(head) => head.sequence,
+                None => head.as_ref().map_or(0, |head| head.sequence).max(sequence_above_all(&listed)),
+            };
         // Never reuse a number that a prune has seen, or the loss of that snapshot would look like a deletion.
         let pruned_sequence = records.and_then(|records| records.heads?.highest(&host));
         // Snapshots from rotating disks may be copied into one repository, where the numbers determine their order.
@@ -205,14 +208,21 @@ fn sequence_above_all(listed: &[ObjectMeta]) -> u64 {
 }
 
 /// The last snapshots before the next: those in `stored` that are new to this machine, then those it knows.
-fn predecessor_ids(mut stored: Vec<SnapshotId>, head: Option<ChainHead>) -> Vec<SnapshotId> {
-    let known: Vec<SnapshotId> =
-        head.into_iter().flat_map(|head| [vec![head.id], head.earlier]).flatten().collect();
-    let known_set: HashSet<&SnapshotId> = known.iter().collect();
+fn predecessor_ids(stored: Vec<SnapshotId>, head: Option<ChainHead>) -> Vec<SnapshotId> {
+    let all = match head {
+        Some(head) => [unknown_ids(stored, &head), vec![head.id], head.earlier].concat(),
+        None => stored,
+    };
+    all.into_iter().take(PREDECESSORS_MAX).collect()
+}
+
+/// Those of `stored`, which are newest first, that are new to the machine with this `head`.
+fn unknown_ids(mut stored: Vec<SnapshotId>, head: &ChainHead) -> Vec<SnapshotId> {
+    let known: HashSet<&SnapshotId> = head.earlier.iter().chain([&head.id]).collect();
     // Snapshots older than the oldest known one were already dropped from the list.
-    stored.truncate(stored.iter().rposition(|id| known_set.contains(id)).unwrap_or(stored.len()));
-    stored.retain(|id| !known_set.contains(id));
-    stored.into_iter().chain(known).take(PREDECESSORS_MAX).collect()
+    stored.truncate(stored.iter().rposition(|id| known.contains(id)).unwrap_or(stored.len()));
+    stored.retain(|id| !known.contains(id));
+    stored
 }
 
 fn id_of(meta: &ObjectMeta) -> Option<SnapshotId> {

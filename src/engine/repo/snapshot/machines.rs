@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -213,6 +214,7 @@ pub fn label_clones<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
     }
     for mut snapshots in hosts.into_values() {
         continue_numbering(&mut snapshots);
+        restart_numbering(&mut snapshots);
         drop_changing_names(&mut snapshots);
         let names = lineage_names(&active_periods(&snapshots));
         for snapshot in snapshots {
@@ -254,6 +256,25 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
         snapshots.iter_mut().filter_map(|one| one.machine.as_mut()).filter(|_| !inherited_since.is_empty())
     {
         machine.since = inherited_since.get(&numbering_key(machine)).copied().unwrap_or(machine.since);
+    }
+}
+
+/// A machine that is rolled back with its store uses its numbers again, and a mirror may bring the earlier snapshots
+/// back. From the first repeated number on, this gives the snapshots a new `since`, so that dates decide between the two.
+fn restart_numbering(snapshots: &mut [&mut Snapshot]) {
+    let mut by_date =
+        Vec::from_iter(snapshots.iter_mut().filter(|one| one.origin.is_none() && one.replaces.is_none()));
+    by_date.sort_by_key(|one| one.time);
+    let mut numberings: HashMap<(String, i64), (Timestamp, HashSet<u64>)> = HashMap::new();
+    for snapshot in by_date {
+        let Some(machine) = &mut snapshot.machine else { continue };
+        let numbering = numberings.entry((machine.identity(), machine.since.seconds));
+        let (since, used) = numbering.or_insert_with(|| (machine.since, HashSet::new()));
+        if !used.insert(snapshot.sequence) {
+            (*since, *used) =
+                (snapshot.time.max(since.plus(Duration::from_secs(1))), [snapshot.sequence].into());
+        }
+        machine.since = *since;
     }
 }
 
