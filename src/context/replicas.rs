@@ -61,11 +61,12 @@ pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>)
         context.output.warning(&format!("replica {} is {}{queued}{error}", replica.name, replica.state));
     }
     if state.thin_snapshots > 0 {
-        context.output.warn(&format!(
-            "warning: {} on fewer than {} replicas; `lifeboat replica status` lists them",
-            format::pluralize(state.thin_snapshots, "snapshot is", "snapshots are"),
-            state.write_quorum,
-        ));
+        let place = match state.write_quorum {
+            1 => "only on a mirror".to_owned(),
+            quorum => format!("on fewer than {quorum} replicas"),
+        };
+        let count = format::pluralize(state.thin_snapshots, "snapshot is", "snapshots are");
+        context.output.warn(&format!("warning: {count} {place}; `lifeboat replica status` lists them"));
     }
     notes
 }
