@@ -117,6 +117,15 @@ impl Client {
         Some(RepairedObject { body: valid_body, is_on_all_replicas })
     }
 
+    /// The readable copies of `key`, in the order of the replicas.
+    pub(crate) fn copies(&self, key: &ObjectKey, max_bytes: u64) -> Vec<Bytes> {
+        self.with_replicas(|set| set.readable_copies(key, max_bytes))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .collect()
+    }
+
     /// Passes each readable copy of `key` to a callback, until it returns true.
     pub(crate) fn for_each_copy(
         &self,

@@ -57,7 +57,9 @@ pub fn heal(
     let mut report = HealReport::default();
     for name in differing {
         let Ok(key) = ObjectKey::new(name.clone()) else { continue };
-        let spares = spare_contents(client, &key);
+        let spares =
+            (spare::SPARE_RULES.spare_of)(&key).map(|name| client.copies(&name, limits::SNAPSHOT_MAX_BYTES));
+        let spares = Vec::from_iter(spares.iter().flatten().filter_map(|copy| spare::decode(&key, copy)));
         // A pack that is not in the index is verified by its own directory.
         let row = |name: &PackName, body: &Bytes| {
             let kind = if is_meta_name(name) { ChunkKind::Meta } else { ChunkKind::Data };
@@ -68,9 +70,15 @@ pub fn heal(
             false if spares.contains(body) => CopyValidity::Valid,
             false => CopyValidity::Invalid,
         };
-        let replace =
-            |good| if is_dry_run { Ok(()) } else { replace_copies(client, &key, &good, quarantine) };
-        match good_copy(client, &key, &verify).and_then(replace) {
+        let copies = client.copies(&key, limits::PACK_MAX_BYTES);
+        let replace = |good: &Bytes| match is_dry_run {
+            true => Ok(()),
+            false if copies.iter().all(|copy| copy == good || quarantine(&key, copy)) => {
+                replace_copies(client, &key, good)
+            }
+            false => Err("a bad copy cannot be quarantined"),
+        };
+        match good_copy(&key, &copies, &verify).and_then(replace) {
             Ok(()) => report.repaired.push(name.clone()),
             Err(why) => report.unrepaired.push(UnrepairedObject {
                 key: name.clone(),
@@ -94,76 +102,38 @@ pub fn compare(
     if interrupt.is_set() { Err(CollectError::Interrupted) } else { Ok(compared.unwrap_or_default()) }
 }
 
-/// The contents of `key` according to each of its intact redundant copies.
-fn spare_contents(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
-    let mut contents = Vec::new();
-    if let Some(name) = (spare::SPARE_RULES.spare_of)(key) {
-        client.for_each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
-            contents.extend(spare::decode(key, &copy));
-            false
-        });
-    }
-    contents
-}
-
 /// Whether stores that were apart may each have their own valid object under `key`. The earliest replica's then counts.
 pub fn is_numbered_record(key: &str) -> bool {
     [ObjectKind::Evidence, ObjectKind::Runbook].contains(&ObjectKind::of(key))
 }
 
-/// A verified copy of `key`.
-fn good_copy(
-    client: &Client,
+/// One of the `copies` of `key` that verifies.
+fn good_copy<'a>(
     key: &ObjectKey,
+    copies: &'a [Bytes],
     verify: &dyn Fn(&Bytes) -> CopyValidity,
-) -> Result<Bytes, &'static str> {
-    let mut copies: Vec<Bytes> = Vec::new();
-    client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
-        copies.push(body);
-        false
-    });
-    let total = copies.len();
+) -> Result<&'a Bytes, &'static str> {
     let verdicts: Vec<CopyValidity> = copies.iter().map(verify).collect();
-    let good: Vec<&Bytes> = copies
-        .iter()
-        .zip(&verdicts)
-        .filter(|(_, one)| **one == CopyValidity::Valid)
-        .map(|(body, _)| body)
-        .collect();
-    let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
-    let chosen = match good.first() {
+    let valid = copies.iter().zip(&verdicts).filter(|(_, one)| **one == CopyValidity::Valid);
+    let good = Vec::from_iter(valid.map(|(body, _)| body));
+    let has_majority = |body: &&Bytes| copies.iter().filter(|other| other == body).count() * 2 > copies.len();
+    match (good.iter().copied().find(has_majority), good.first()) {
         // After racing writes, several copies may verify; the copy held by a majority won the race.
-        Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
-            Some(most) => most,
-            None if good.iter().all(|body| body == first) || is_numbered_record(key.as_str()) => first,
-            None => {
-                return Err("several valid copies differ, and none has a majority");
-            }
-        },
-        // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
-        None if verdicts.contains(&CopyValidity::Unknown) => {
-            return Err("this key cannot verify the copies; use a restorer's key");
+        (Some(most), _) => Ok(most),
+        (_, Some(first)) if good.iter().all(|body| body == first) || is_numbered_record(key.as_str()) => {
+            Ok(first)
         }
-        None => return Err(ALL_DAMAGED),
-    };
-    Ok(Bytes::clone(chosen))
+        (_, Some(_)) => Err("several valid copies differ, and none has a majority"),
+        // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
+        _ if verdicts.contains(&CopyValidity::Unknown) => {
+            Err("this key cannot verify the copies; use a restorer's key")
+        }
+        _ => Err(ALL_DAMAGED),
+    }
 }
 
 /// Overwrites every other copy of `key` with `good`.
-fn replace_copies(
-    client: &Client,
-    key: &ObjectKey,
-    good: &Bytes,
-    quarantine: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
-) -> Result<(), &'static str> {
-    let mut is_quarantined = true;
-    client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
-        is_quarantined &= body == good || quarantine(key, &body);
-        false
-    });
-    if !is_quarantined {
-        return Err("a bad copy cannot be quarantined");
-    }
+fn replace_copies(client: &Client, key: &ObjectKey, good: &Bytes) -> Result<(), &'static str> {
     match client.repair_copies(key, limits::PACK_MAX_BYTES, &|body| body == good) {
         Some(rescued) if rescued.is_on_all_replicas => Ok(()),
         Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),

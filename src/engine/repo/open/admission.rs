@@ -26,8 +26,7 @@ const ATTEMPTS_MAX: usize = 3;
 #[derive(Clone)]
 struct Member {
     history: Arc<StoreHistory>,
-    is_required: bool,
-    is_voter: bool,
+    applicant: Applicant,
 }
 
 /// The verdict on each of `applicants`, which are stores of the repository with this `config`.
@@ -60,11 +59,8 @@ fn judge_once(config: &Bytes, applicants: &[Applicant]) -> Vec<Result<Admission,
     let (histories, mut members) = (Vec::from_iter(applicants.iter().map(read)), Vec::new());
     let admit = |(applicant, history): (&Applicant, Receiver<_>)| {
         let history = Arc::new(wait(&history, applicant.timeout)?);
-        let (newcomer, others) = (
-            Member { history, is_required: applicant.is_required, is_voter: applicant.is_voter },
-            members.clone(),
-        );
-        let candidate = newcomer.clone();
+        let newcomer = Member { history, applicant: applicant.clone() };
+        let (candidate, others) = (newcomer.clone(), members.clone());
         let admission = wait(&in_background(move || compare(&candidate, &others)), applicant.timeout)?;
         members.extend(matches!(admission, Admission::Admitted).then_some(newcomer));
         Ok(admission)
@@ -86,9 +82,10 @@ fn wait<T>(result: &Receiver<Result<T, EpochError>>, timeout: Duration) -> Resul
 
 fn compare(newcomer: &Member, members: &[Member]) -> Result<Admission, EpochError> {
     for member in members {
+        let is_sole_required = member.applicant.is_required && !member.applicant.is_voter;
         let is_related = match standing(&newcomer.history, &member.history) {
             // The next record would be built on one whose lists and snapshots only a mirror has.
-            Standing::Ahead if member.is_required && !member.is_voter => !member.history.has_gone_back()?,
+            Standing::Ahead if is_sole_required => !member.history.has_gone_back()?,
             Standing::Equal | Standing::Behind | Standing::Ahead => true,
             Standing::Diverged => has_lost_a_vote(newcomer, member)? || has_lost_a_vote(member, newcomer)?,
             Standing::Unknown(error) => return Err(error),
@@ -102,7 +99,7 @@ fn compare(newcomer: &Member, members: &[Member]) -> Result<Admission, EpochErro
 
 /// Whether only the newest record of `one` keeps it from being behind `other`. The vote of the replicas settles that.
 fn has_lost_a_vote(one: &Member, other: &Member) -> Result<bool, EpochError> {
-    if !one.is_voter || one.history.epoch.number > other.history.epoch.number {
+    if !one.applicant.is_voter || one.history.epoch.number > other.history.epoch.number {
         return Ok(false);
     }
     match standing(&one.history.before_newest()?, &other.history) {

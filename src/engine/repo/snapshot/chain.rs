@@ -276,11 +276,7 @@ fn find_predecessor(
 
 /// The record `key` as most replicas have it. A link to a damaged copy would break when that is repaired.
 fn most_common_copy(client: &Client, key: &ObjectKey) -> Result<Bytes, StoreError> {
-    let mut copies = Vec::new();
-    client.for_each_copy(key, limits::SNAPSHOT_MAX_BYTES, |copy| {
-        copies.push(copy);
-        false
-    });
+    let copies = client.copies(key, limits::SNAPSHOT_MAX_BYTES);
     let rank = |copy: &&Bytes| (copies.iter().filter(|other| other == copy).count(), copy.len());
     match copies.iter().max_by_key(rank).filter(|copy| copies.len() > 1 && !copy.is_empty()) {
         Some(copy) => Ok(copy.clone()),

@@ -2,12 +2,12 @@
 //!
 //! A closed breaker lets every request through, and opens after a few consecutive failures. The open period
 //! doubles with every failed trial and is jittered, so that hosts do not all return at once. A half-open
-//! breaker lets one trial request through, which closes or reopens it. The module is pure: callers pass in
-//! the time.
+//! breaker lets one trial request through, which closes or reopens it. Callers pass in the time.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
-use crate::store::random::{fraction, mix};
+use crate::store::random::fraction;
 
 /// Consecutive failures that open the breaker.
 const FAILURES_MAX: u32 = 3;
@@ -36,15 +36,9 @@ pub(crate) struct CircuitBreaker {
     trial_started_at: Option<Duration>,
     /// The breaker opened because of damaged data, so only a successful trial closes it.
     pub opened_by_damage: bool,
-    rng_state: u64,
 }
 
 impl CircuitBreaker {
-    /// A closed breaker; `seed` drives the jitter of its pauses.
-    pub(crate) fn new(seed: u64) -> Self {
-        Self { rng_state: seed, ..Self::default() }
-    }
-
     pub(crate) fn state(&self, now: Duration) -> BreakerState {
         match self.open_until {
             None => BreakerState::Closed,
@@ -84,26 +78,23 @@ impl CircuitBreaker {
         self.consecutive_failures = self.consecutive_failures.saturating_add(1);
         self.opened_by_damage &= self.consecutive_failures < FAILURES_MAX;
         if was_trial || (self.open_until.is_none() && self.consecutive_failures >= FAILURES_MAX) {
-            let cooldown = INITIAL_COOLDOWN.saturating_mul(1 << self.failed_trials.min(6)).min(COOLDOWN_MAX);
+            self.open(now, self.failed_trials);
             self.failed_trials = self.failed_trials.saturating_add(1);
-            self.open_until = Some(now.saturating_add(self.jitter(cooldown)));
         }
     }
 
     /// Records the `damage_count`th damaged response. From the third on, the breaker opens even if requests succeed.
     pub(crate) fn record_damage(&mut self, now: Duration, damage_count: u32) {
         if damage_count >= FAILURES_MAX {
-            let cooldown =
-                INITIAL_COOLDOWN.saturating_mul(1 << (damage_count - FAILURES_MAX).min(6)).min(COOLDOWN_MAX);
             (self.trial_started_at, self.opened_by_damage) = (None, true);
-            self.open_until = Some(now.saturating_add(self.jitter(cooldown)));
+            self.open(now, damage_count - FAILURES_MAX);
         }
     }
 
-    /// Adds jitter: scales `cooldown` by a random factor between 0.5 and 1.5.
-    fn jitter(&mut self, cooldown: Duration) -> Duration {
-        self.rng_state = mix(self.rng_state);
-        cooldown / 2 + cooldown.mul_f64(fraction(self.rng_state))
+    /// Opens the breaker for a time that is doubled so often, and scaled by a random factor between 0.5 and 1.5.
+    fn open(&mut self, now: Duration, doublings: u32) {
+        let cooldown = INITIAL_COOLDOWN.saturating_mul(1 << doublings.min(6)).min(COOLDOWN_MAX);
+        self.open_until = Some(now + cooldown.mul_f64(0.5 + fraction(RandomState::new().hash_one(now))));
     }
 }
 
@@ -117,7 +108,7 @@ mod tests {
 
     #[test]
     fn it_opens_after_failures_in_a_row_and_a_success_between_them_starts_anew() {
-        let mut breaker = CircuitBreaker::new(1);
+        let mut breaker = CircuitBreaker::default();
         breaker.record_failure(at(0));
         breaker.record_failure(at(1));
         breaker.record_success();
@@ -131,7 +122,7 @@ mod tests {
 
     #[test]
     fn half_open_lets_one_through_and_its_outcome_decides() {
-        let mut breaker = CircuitBreaker::new(2);
+        let mut breaker = CircuitBreaker::default();
         (0..3).for_each(|_| breaker.record_failure(at(0)));
         let later = at(1_600);
         assert_eq!(breaker.state(later), BreakerState::HalfOpen);
@@ -147,8 +138,8 @@ mod tests {
     #[test]
     fn pauses_grow_to_a_bound_and_differ_between_hosts() {
         let mut pauses = Vec::new();
-        for seed in [3, 4] {
-            let mut breaker = CircuitBreaker::new(seed);
+        for _host in 0..2 {
+            let mut breaker = CircuitBreaker::default();
             let mut now = at(0);
             (0..3).for_each(|_| breaker.record_failure(now));
             for _ in 0..12 {
@@ -166,7 +157,7 @@ mod tests {
 
     #[test]
     fn wrong_answers_open_it_for_longer_each_time_and_only_a_trial_closes_it() {
-        let mut breaker = CircuitBreaker::new(6);
+        let mut breaker = CircuitBreaker::default();
         let mut pauses = Vec::new();
         for times in 1..=8 {
             breaker.record_damage(at(0), times);
@@ -188,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_trial_that_never_ends_does_not_close_the_way_forever() {
-        let mut breaker = CircuitBreaker::new(5);
+        let mut breaker = CircuitBreaker::default();
         (0..3).for_each(|_| breaker.record_failure(at(0)));
         assert!(breaker.allow_request(at(2_000)));
         assert!(!breaker.allow_request(at(60_000)));

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -23,7 +23,8 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::{CopyOrder, LockCoverage};
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
-use crate::store::replicas::compare::{Liveness, most_common};
+use crate::store::replicas::compare::Liveness;
+use crate::store::replicas::gather::join_before;
 use crate::store::replicas::queue::MissedOperation;
 use crate::store::replicas::replica::is_definite_response;
 
@@ -139,15 +140,11 @@ impl ReplicaSet {
                 continue;
             }
             let (mut keys, mut unknown_count) = (Vec::new(), 0);
-            for (key, holders) in &inventory.holders {
-                let common_size = most_common(holders.iter().map(|(_, size)| *size));
-                let replica_size = holders.iter().find(|(holder, _)| holder == index).map(|(_, size)| *size);
-                if replica_size == common_size {
-                    continue;
-                }
+            let lacking = inventory.holders.iter().filter(|(_, one)| one.size_on(*index) != Some(one.size()));
+            for (key, holders) in lacking {
                 let is_forced = forced_keys.contains(key.as_str());
                 match if is_forced { Liveness::Live } else { inventory.classify(self, holders) } {
-                    Liveness::Live => keys.push((key.clone(), common_size.unwrap_or(0))),
+                    Liveness::Live => keys.push((key.clone(), holders.size())),
                     Liveness::Unknown => unknown_count += 1,
                     Liveness::Extra => {}
                 }
@@ -201,13 +198,8 @@ impl ReplicaSet {
             }
             let mut is_down = false;
             while !copying.is_empty() {
-                let time_left = context
-                    .deadline
-                    .map_or(Duration::MAX, |until| until.saturating_duration_since(Instant::now()));
                 // When the time is up, the rest stays in the queue.
-                let Ok(Some(copied)) = tokio::time::timeout(time_left, copying.join_next()).await else {
-                    return;
-                };
+                let Some(copied) = join_before(&mut copying, context.deadline).await else { return };
                 match copied {
                     // The replica refused the sidecar. Dequeue it, so that no backup waits for it.
                     Ok((key, Ok(_)))
@@ -251,7 +243,14 @@ impl ReplicaSet {
         // Deleted in the meantime: there is nothing left to copy.
         let Some(body) = other_copies.first() else { return Ok((0, true)) };
         if other_copies.iter().all(|other| other == body) {
-            let is_compared = other_copies.len() > 1 || self.is_confirmed(key, body, spare_rules).await?;
+            // The only reachable copy is compared with its spare copies.
+            let spares =
+                if other_copies.len() > 1 { Vec::new() } else { self.spares_of(key, spare_rules).await };
+            let is_compared = other_copies.len() > 1 || (spare_rules.is_confirmed)(key, body, &spares);
+            if !is_compared && !spares.is_empty() {
+                let why = "the only reachable copy does not match its redundant copy; run `lifeboat repair`";
+                return Err(self.quorum_error(key, "copy", why.into()));
+            }
             match member.write(key, body.clone(), false).await {
                 Ok(()) => return Ok((body.len() as u64, is_compared)),
                 // Either a delayed write has arrived, or the replica holds a different body.
@@ -259,109 +258,65 @@ impl ReplicaSet {
                 Err(error) => return Err(error),
             }
         }
-        let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
-        // A majority may hold the same damage. It decides only where a wrong choice is harmless, or against a write
-        // that is known to have failed. A queued contested key proves no failure: reads queue every outvoted copy.
-        let properties = key.kind().properties();
-        let may_use_majority = properties.locking == LockCoverage::Never
-            || !properties.is_contested && member.queue.contains(key);
-        let Some(correct) = self.choose_correct_copy(key, &copies, may_use_majority, spare_rules).await
-        else {
-            if let Some(chosen) =
-                self.choose_correct_copy(key, &copies, member.queue.contains(key), spare_rules).await
-            {
-                return self.apply_vote(index, key, copies[index].as_ref(), chosen).await;
-            }
-            let why = format!("the copies differ, and none was changed{DEEP_SYNC_HINT}");
-            return Err(self.quorum_error(key, "copy", why));
-        };
-        for (other, _) in self.members.iter().zip(&copies).filter(|(_, one)| one.as_ref() != Some(&correct)) {
-            self.record_missed(other, key, MissedOperation::Put);
-        }
-        if copies[index].as_ref() == Some(&correct) {
-            return Ok((0, true));
-        }
-        let bytes = correct.len() as u64;
-        self.replace_copy(index, key, correct).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
+        self.settle_differences(index, key, spare_rules).await.map(|bytes| (bytes, true))
     }
 
-    /// Writes the body that won a vote to replica `index`. A different body there is kept: it may be the last intact copy.
-    async fn apply_vote(
+    /// Gives replica `index` the correct one of several different copies, and returns the bytes written. Those that a spare copy
+    /// confirms come first.
+    async fn settle_differences(
         &self,
         index: usize,
         key: &ObjectKey,
-        existing: Option<&Bytes>,
-        winner: Bytes,
-    ) -> Result<(u64, bool), StoreError> {
-        let (member, bytes) = (&self.members[index], winner.len() as u64);
-        if existing.is_none() {
-            return member.write(key, winner, false).await.map(|()| (bytes, true));
-        }
-        if existing != Some(&winner) {
-            self.warn(format!(
-                "replica {} has a different copy of {key}, which was kept{DEEP_SYNC_HINT}",
-                member.spec.name
-            ));
-        }
-        Ok((0, true))
-    }
-
-    /// Whether the only reachable copy of `key` agrees with its spare copy; false if there is no spare. Fails
-    /// if they disagree.
-    async fn is_confirmed(
-        &self,
-        key: &ObjectKey,
-        body: &Bytes,
         spare_rules: SpareRules,
-    ) -> Result<bool, StoreError> {
-        let spares = self.spares_of(key, spare_rules).await;
-        let is_confirmed = (spare_rules.is_confirmed)(key, body, &spares);
-        if is_confirmed || spares.is_empty() {
-            return Ok(is_confirmed);
+    ) -> Result<u64, StoreError> {
+        let (member, copies) =
+            (&self.members[index], self.readable_copies(key, limits::PACK_MAX_BYTES).await);
+        let (spares, mut candidates) =
+            (self.spares_of(key, spare_rules).await, Vec::from_iter(copies.iter().flatten()));
+        let is_confirmed = |copy: &&Bytes| (spare_rules.is_confirmed)(key, copy, &spares);
+        let has_confirmed = candidates.iter().any(is_confirmed);
+        candidates.retain(|copy| !has_confirmed || is_confirmed(copy));
+        // A majority may hold the same damage. It decides only where a wrong choice is harmless, or against a write
+        // that is known to have failed. A queued contested key proves no failure: reads queue every outvoted copy.
+        let (do_agree, is_queued) =
+            (candidates.iter().all(|one| *one == candidates[0]), member.queue.contains(key));
+        let is_harmless = key.kind().properties().locking == LockCoverage::Never;
+        let is_sure =
+            do_agree || has_confirmed || is_harmless || is_queued && !key.kind().properties().is_contested;
+        let has_majority = |body: &Bytes| {
+            let pairs = self.members.iter().zip(&copies);
+            pairs.filter(|(one, copy)| one.is_required() && copy.as_ref() == Some(body)).count()
+                >= self.majority()
+        };
+        let chosen =
+            candidates.into_iter().find(|body| do_agree || (is_sure || is_queued) && has_majority(body));
+        let Some(chosen) = chosen else {
+            let why = format!("the copies differ, and none was changed{DEEP_SYNC_HINT}");
+            return Err(self.quorum_error(key, "copy", why));
+        };
+        for (other, _) in
+            self.members.iter().zip(&copies).filter(|(_, one)| is_sure && one.as_ref() != Some(chosen))
+        {
+            self.record_missed(other, key, MissedOperation::Put);
         }
-        let why = "the only reachable copy does not match its redundant copy; run `lifeboat repair`";
-        Err(self.quorum_error(key, "copy", why.into()))
+        let (name, bytes) = (&member.spec.name, chosen.len() as u64);
+        match &copies[index] {
+            Some(own) if own == chosen => {}
+            _ if is_sure => {
+                return Ok(bytes * u64::from(self.replace_copy(index, key, chosen.clone()).await?));
+            }
+            None => return member.write(key, chosen.clone(), false).await.map(|()| bytes),
+            // It has only lost a vote, and may be the last intact copy.
+            Some(_) => self.warn(format!(
+                "replica {name} has a different copy of {key}, which was kept{DEEP_SYNC_HINT}"
+            )),
+        }
+        Ok(0)
     }
 
     async fn spares_of(&self, key: &ObjectKey, spare_rules: SpareRules) -> Vec<Bytes> {
         let Some(spare) = (spare_rules.spare_of)(key) else { return Vec::new() };
         self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await.into_iter().flatten().collect()
-    }
-
-    /// Picks the correct body from `copies` (in replica order), preferring those confirmed by a spare copy.
-    /// If the candidates differ, a majority decides only if they are confirmed or `may_use_majority` is set, because
-    /// damage may have been replicated.
-    async fn choose_correct_copy(
-        &self,
-        key: &ObjectKey,
-        copies: &[Option<Bytes>],
-        may_use_majority: bool,
-        spare_rules: SpareRules,
-    ) -> Option<Bytes> {
-        let spares = self.spares_of(key, spare_rules).await;
-        let bodies: Vec<&Bytes> = copies.iter().flatten().collect();
-        let confirmed: Vec<&Bytes> =
-            bodies.iter().copied().filter(|copy| (spare_rules.is_confirmed)(key, copy, &spares)).collect();
-        let (candidates, may_use_majority) =
-            if confirmed.is_empty() { (bodies, may_use_majority) } else { (confirmed, true) };
-        let first = candidates.first()?;
-        if candidates.iter().all(|one| one == first) {
-            return Some((*first).clone());
-        }
-        let vote_count = |body: &Bytes| {
-            let pairs = self.members.iter().zip(copies);
-            pairs.filter(|(one, copy)| one.is_required() && copy.as_ref() == Some(body)).count()
-        };
-        candidates.into_iter().find(|body| may_use_majority && vote_count(body) >= self.majority()).cloned()
-    }
-
-    /// Every replica's copy, if it can be read.
-    async fn readable_copies(&self, key: &ObjectKey, max_bytes: u64) -> Vec<Option<Bytes>> {
-        let mut copies = Vec::new();
-        for index in 0..self.members.len() {
-            copies.push(self.read_copy(index, key, max_bytes).await.ok());
-        }
-        copies
     }
 
     /// Reads the other replicas' copies until two match. For a contested key, reads all of them.

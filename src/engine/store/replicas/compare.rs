@@ -9,10 +9,12 @@ use serde::Serialize;
 use crate::base::error_kind::chain;
 use crate::base::limits;
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
+use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::list::Holders;
 use crate::store::replicas::replica::{ListResult, Replica};
 
 /// A replica holds a repository only if it has this object.
@@ -112,12 +114,11 @@ impl ReplicaDiff {
 pub(super) struct ReplicaListings {
     /// Each replica's listing, in the configured order.
     pub listings: Vec<ListResult>,
-    /// The replicas that have each object, and its size there.
-    pub holders: BTreeMap<ObjectKey, Vec<(usize, u64)>>,
+    pub holders: BTreeMap<ObjectKey, Holders>,
     /// Required replicas that hold no repository yet.
     empty_count: usize,
     /// Required replicas that could not be listed, and may hold anything.
-    unreachable_count: usize,
+    pub unreachable_count: usize,
 }
 
 /// Whether an object that some replicas have belongs to the repository.
@@ -133,11 +134,10 @@ pub(super) enum Liveness {
 
 impl ReplicaListings {
     /// Classifies an object by the replicas that hold it.
-    pub(crate) fn classify(&self, set: &ReplicaSet, holders: &[(usize, u64)]) -> Liveness {
-        let required_holders = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
-        if set.is_live(required_holders, self.empty_count) {
+    pub(super) fn classify(&self, set: &ReplicaSet, holders: &Holders) -> Liveness {
+        if set.is_live(holders.required_count, self.empty_count) {
             Liveness::Live
-        } else if set.is_live(required_holders + self.unreachable_count, self.empty_count) {
+        } else if set.is_live(holders.required_count + self.unreachable_count, self.empty_count) {
             Liveness::Unknown
         } else {
             Liveness::Extra
@@ -157,32 +157,24 @@ impl ReplicaSet {
         let grace = if prefix.is_empty() { timeouts.list_timeout } else { timeouts.mirror_listing() };
         let patience = (self.required_members().count(), grace);
         let responses = self.list_selected(prefix, selected, patience).await;
+        let holders = self.holders_by_key(&responses);
+        let unreachable_count = self.required_members().count() - self.count_responses(&responses);
         let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
             answer.unwrap_or_else(|| Err(member.excluded_error()))
         };
         let listings: Vec<ListResult> = responses.into_iter().zip(&self.members).map(or_excluded).collect();
-        let mut holders: BTreeMap<ObjectKey, Vec<(usize, u64)>> = BTreeMap::new();
-        let (mut empty_count, mut unreachable_count) = (0, 0);
-        for ((index, member), listing) in self.members.iter().enumerate().zip(&listings) {
-            let Ok(objects) = listing else {
-                unreachable_count += usize::from(member.is_required());
-                continue;
-            };
-            let has_config = objects.iter().any(|meta| meta.key.as_str() == CONFIG_KEY);
-            empty_count += usize::from(prefix.is_empty() && member.is_required() && !has_config);
-            for meta in objects.iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
-                holders.entry(meta.key.clone()).or_default().push((index, meta.size));
-            }
-        }
+        let is_empty = |objects: &Vec<ObjectMeta>| {
+            prefix.is_empty() && objects.iter().all(|meta| meta.key.as_str() != CONFIG_KEY)
+        };
+        let required = self.members.iter().zip(&listings).filter(|(member, _)| member.is_required());
+        let empty_count = required.filter(|(_, listing)| listing.as_ref().is_ok_and(is_empty)).count();
         ReplicaListings { listings, holders, empty_count, unreachable_count }
     }
 
     /// The snapshots that are held by fewer required replicas than the write quorum.
     pub(crate) async fn list_under_replicated(&self) -> Vec<ObjectKey> {
         let mut holders = self.collect_listings(ObjectKind::Snapshot.prefix()).await.holders;
-        holders.retain(|_, holders| {
-            holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.write_quorum()
-        });
+        holders.retain(|_, holders| holders.required_count < self.write_quorum());
         holders.into_keys().collect()
     }
 
@@ -213,56 +205,48 @@ impl ReplicaSet {
             }
             comparison.replicas.push(diff);
         }
-        let mut live: BTreeMap<&ObjectKey, &Vec<(usize, u64)>> = BTreeMap::new();
+        let mut to_read = Vec::new();
         for (key, holders) in &inventory.holders {
-            let liveness = inventory.classify(self, holders);
-            if liveness == Liveness::Extra {
-                holders.iter().for_each(|(at, _)| comparison.replicas[*at].extra.push(key.to_string()));
-                continue;
-            }
-            let common_size = most_common(holders.iter().map(|(_, size)| *size));
-            comparison.objects += 1;
-            comparison.bytes = comparison.bytes.saturating_add(common_size.unwrap_or(0));
-            if liveness == Liveness::Unknown {
-                holders.iter().for_each(|(at, _)| comparison.replicas[*at].unjudged.push(key.to_string()));
-                continue;
-            }
-            live.insert(key, holders);
+            let (liveness, size) = (inventory.classify(self, holders), holders.size());
             for (index, diff) in
                 comparison.replicas.iter_mut().enumerate().filter(|(_, one)| one.is_reachable)
             {
-                match holders.iter().find(|(holder, _)| *holder == index) {
-                    None => diff.missing.push(key.to_string()),
-                    Some((_, size)) if Some(*size) != common_size => diff.different.push(key.to_string()),
-                    Some(_) => {}
+                match (liveness, holders.size_on(index)) {
+                    (Liveness::Extra, Some(_)) => diff.extra.push(key.to_string()),
+                    (Liveness::Unknown, Some(_)) => diff.unjudged.push(key.to_string()),
+                    (Liveness::Live, None) => diff.missing.push(key.to_string()),
+                    (Liveness::Live, Some(own)) if own != size => diff.different.push(key.to_string()),
+                    _ => {}
                 }
             }
-        }
-        if depth == CompareDepth::Metadata {
-            live.retain(|key, _| !key.kind().properties().is_bulk);
+            if liveness != Liveness::Extra {
+                comparison.objects += 1;
+                comparison.bytes = comparison.bytes.saturating_add(size);
+            }
+            let is_read = comparison.is_deep || !key.kind().properties().is_bulk;
+            to_read.extend((is_read && liveness == Liveness::Live).then_some((key, holders)));
         }
         if depth != CompareDepth::Listings {
-            self.compare_contents(&live, &mut comparison, monitor, interrupt).await;
+            self.compare_contents(&to_read, &mut comparison, monitor, interrupt).await;
         }
         comparison
     }
 
     async fn compare_contents(
         &self,
-        live: &BTreeMap<&ObjectKey, &Vec<(usize, u64)>>,
+        live: &[(&ObjectKey, &Holders)],
         comparison: &mut ReplicaComparison,
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
     ) {
-        let size_of = |holders: &[(usize, u64)]| holders.first().map_or(0, |(_, size)| *size);
-        let bytes = live.values().map(|holders| size_of(holders)).fold(0, u64::saturating_add);
+        let bytes = live.iter().map(|(_, holders)| holders.size()).fold(0, u64::saturating_add);
         monitor.event(MonitorEvent::Total { files: live.len() as u64, bytes });
         for (key, holders) in live {
             if interrupt.is_set() {
                 return;
             }
             let mut hashes = Vec::new();
-            for (index, _) in *holders {
+            for (index, _) in &holders.sizes {
                 match self.read_copy(*index, key, limits::PACK_MAX_BYTES).await {
                     Ok(body) => hashes.push((*index, *blake3::hash(&body).as_bytes())),
                     Err(StoreError::Cold { .. }) => comparison.replicas[*index].cold += 1,
@@ -286,7 +270,7 @@ impl ReplicaSet {
                     comparison.replicas[*index].different.push(key.to_string());
                 }
             }
-            monitor.event(MonitorEvent::Advance { files: 1, bytes: size_of(holders) });
+            monitor.event(MonitorEvent::Advance { files: 1, bytes: holders.size() });
         }
         for diff in &mut comparison.replicas {
             diff.different.sort();

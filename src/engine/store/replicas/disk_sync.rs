@@ -14,6 +14,7 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::{CopyOrder, ObjectKind};
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::compare::{Liveness, ReplicaListings};
+use crate::store::replicas::list::Holders;
 use crate::store::replicas::{Replica, ReplicaSet, SyncContext, SyncStats};
 use crate::store::scheme::Scheme;
 use crate::sys::space;
@@ -74,13 +75,12 @@ impl ReplicaSet {
                 .unqueued_missing_count
                 .store(missing.len() as u64 + u64::from(has_listing_failed), Ordering::Relaxed);
         }
-        let is_required = |at: &usize| self.members[*at].is_required();
-        if (0..self.members.len()).filter(is_required).any(|at| inventory.listings[at].is_err()) {
+        if inventory.unreachable_count > 0 {
             return BTreeSet::new();
         }
-        inventory.holders.retain(|_, holders| {
-            !holders.iter().any(|(at, _)| is_required(at)) && holders.iter().any(|(at, _)| disks.contains(at))
-        });
+        inventory
+            .holders
+            .retain(|_, one| one.required_count == 0 && disks.iter().any(|at| one.size_on(*at).is_some()));
         inventory.holders.keys().map(ToString::to_string).collect()
     }
 
@@ -112,7 +112,7 @@ impl ReplicaSet {
     fn exclude_too_small(&self, inventory: &ReplicaListings) {
         let live =
             inventory.holders.values().filter(|holders| inventory.classify(self, holders) == Liveness::Live);
-        let needed_bytes = live.map(|holders| holders[0].1).fold(0, u64::saturating_add);
+        let needed_bytes = live.map(Holders::size).fold(0, u64::saturating_add);
         for (member, listing) in
             self.members.iter().zip(&inventory.listings).filter(|(one, _)| !one.is_required())
         {
@@ -141,11 +141,11 @@ impl ReplicaSet {
     }
 
     fn missing_keys(&self, inventory: &ReplicaListings, index: usize) -> BTreeSet<ObjectKey> {
-        let is_missing = |(key, holders): &(&ObjectKey, &Vec<(usize, u64)>)| {
+        let is_missing = |(key, holders): &(&ObjectKey, &Holders)| {
             inventory.listings[index].is_ok()
                 && !key.kind().properties().is_temporary
                 && key.kind() != ObjectKind::Foreign
-                && holders.iter().all(|(holder, _)| *holder != index)
+                && holders.size_on(index).is_none()
                 && inventory.classify(self, holders) == Liveness::Live
         };
         inventory.holders.iter().filter(is_missing).map(|(key, _)| key.clone()).collect()

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
-use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
 use crate::store::Store;
@@ -39,6 +38,7 @@ pub(crate) struct IdentityObject {
 }
 
 /// A store whose history is compared with those before it.
+#[derive(Clone)]
 pub(crate) struct Applicant {
     pub store: Arc<dyn Store>,
     pub is_required: bool,
@@ -66,28 +66,24 @@ impl ReplicaSet {
         identity_object: &IdentityObject,
         allowed_empty: &[String],
     ) -> (Vec<Arc<Replica>>, Option<String>) {
-        let mut requests = JoinSet::new();
-        for (index, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some())
-        {
-            let (member, key, max_bytes) =
-                (Arc::clone(member), identity_object.key.clone(), identity_object.max_bytes);
-            requests.spawn(async move {
-                (index, member.get(&key, max_bytes, member.read_timeout(max_bytes)).await)
-            });
-        }
-        let mut responses: Vec<Option<Result<Bytes, StoreError>>> =
-            self.members.iter().map(|_| None).collect();
+        let request = |member: &Arc<Replica>| {
+            let (member, IdentityObject { key, max_bytes, .. }) =
+                (Arc::clone(member), identity_object.clone());
+            member
+                .store()
+                .map(|_| async move { member.get(&key, max_bytes, member.read_timeout(max_bytes)).await })
+        };
+        let id_of = |response: &Option<Result<Bytes, StoreError>>| {
+            (identity_object.parse_id)(response.as_ref()?.as_ref().ok()?)
+        };
         let has_remote = self.members.iter().any(|member| Scheme::of(&member.spec.url) == Scheme::Rclone);
-        gather(requests, if has_remote { RCLONE_GRACE } else { GRACE }, |at, answer| {
-            let is_valid = answer.as_ref().is_ok_and(|body| (identity_object.parse_id)(body).is_some());
-            responses[at] = Some(answer);
-            is_valid && !self.options.awaits_all
+        let (requests, grace) =
+            (self.members.iter().map(request).collect(), if has_remote { RCLONE_GRACE } else { GRACE });
+        let responses = gather(requests, grace, |all| {
+            !self.options.awaits_all && all.iter().any(|one| id_of(one).is_some())
         })
         .await;
-        let repository_ids: Vec<Option<String>> = responses
-            .iter()
-            .map(|answer| answer.as_ref().and_then(|body| (identity_object.parse_id)(body.as_ref().ok()?)))
-            .collect();
+        let repository_ids = Vec::from_iter(responses.iter().map(id_of));
         let count = |id: &String| repository_ids.iter().flatten().filter(|other| *other == id).count();
         // In a tie, the first replica in the configured order wins.
         let Some(majority_id) = repository_ids.iter().flatten().rev().max_by_key(|id| count(id)).cloned()
@@ -220,12 +216,10 @@ async fn readmit_on_response(
     identity: Bytes,
 ) {
     let timeout = member.read_timeout(0);
-    let response =
-        tokio::time::timeout(timeout, store.get_bounded(&identity_object.key, identity_object.max_bytes))
-            .await;
-    match response {
-        Ok(Ok(body)) if (identity_object.parse_id)(&body) != (identity_object.parse_id)(&identity) => {
-            member.exclude("it contains another repository".into());
+    let IdentityObject { key, max_bytes, parse_id, .. } = &identity_object;
+    match tokio::time::timeout(timeout, store.get_bounded(key, *max_bytes)).await {
+        Ok(Ok(body)) if parse_id(&body) != parse_id(&identity) => {
+            member.exclude("it contains another repository".into())
         }
         Ok(Ok(_)) => set.admit(&identity_object, &identity, Some((&member, store))).await,
         Ok(Err(error)) => member.exclude(chain(&error)),

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
-
+use crate::base::time::Timestamp;
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::store::key::{ObjectKey, check_prefix};
@@ -18,6 +17,26 @@ use crate::store::replicas::replica::{ListResult, Replica};
 
 /// The shortest wait for replicas that the result does not depend on.
 const GRACE_MIN: Duration = Duration::from_secs(1);
+
+/// The replicas that list one object.
+#[derive(Default)]
+pub(super) struct Holders {
+    /// The index of each, and the size of its copy.
+    pub sizes: Vec<(usize, u64)>,
+    pub required_count: usize,
+    modified: Option<Timestamp>,
+}
+
+impl Holders {
+    /// The most common size. The larger wins a tie, because damage usually truncates.
+    pub(super) fn size(&self) -> u64 {
+        most_common(self.sizes.iter().map(|(_, size)| *size)).unwrap_or(0)
+    }
+
+    pub(super) fn size_on(&self, index: usize) -> Option<u64> {
+        self.sizes.iter().find(|(holder, _)| *holder == index).map(|(_, size)| *size)
+    }
+}
 
 impl ReplicaSet {
     /// From now on, a listing fails unless every required replica with this history responds. A quorum only sees every
@@ -50,8 +69,10 @@ impl ReplicaSet {
     pub(crate) async fn list_unsynced(&self, prefix: &str) -> Result<Vec<ObjectKey>, StoreError> {
         let responses = self.list_with_quorum(prefix, self.write_quorum()).await?;
         let response_count = self.count_responses(&responses);
-        let unsynced =
-            self.copies_by_key(responses).into_iter().filter(|(_, (required, _))| *required < response_count);
+        let unsynced = self
+            .holders_by_key(&responses)
+            .into_iter()
+            .filter(|(_, holders)| holders.required_count < response_count);
         Ok(unsynced.map(|(key, _)| key).collect())
     }
 
@@ -117,56 +138,39 @@ impl ReplicaSet {
         selected: &[bool],
         (min_responses, grace): (usize, Duration),
     ) -> Vec<Option<ListResult>> {
-        let mut listings = JoinSet::new();
-        for (index, member) in self.members.iter().enumerate().filter(|(at, _)| selected[*at]) {
+        let request = |(member, is_selected): (&Arc<Replica>, &bool)| {
             let (member, prefix) = (Arc::clone(member), prefix.to_owned());
-            listings.spawn(async move { (index, member.list(&prefix).await) });
-        }
-        let mut responses: Vec<Option<ListResult>> = self.members.iter().map(|_| None).collect();
-        gather(listings, grace, |at, answer| {
-            responses[at] = Some(answer);
-            self.count_responses(&responses) >= min_responses
-        })
-        .await;
-        responses
+            is_selected.then_some(async move { member.list(&prefix).await })
+        };
+        let requests = self.members.iter().zip(selected).map(request).collect();
+        gather(requests, grace, |all| self.count_responses(all) >= min_responses).await
     }
 
-    fn count_responses(&self, responses: &[Option<ListResult>]) -> usize {
-        let has_responded = |(member, response): &(&Arc<Replica>, &Option<ListResult>)| {
-            member.is_required() && matches!(response, Some(Ok(_)))
-        };
-        self.members.iter().zip(responses).filter(has_responded).count()
+    /// How many required replicas have succeeded.
+    pub(super) fn count_responses<T>(&self, responses: &[Option<Result<T, StoreError>>]) -> usize {
+        let pairs = self.members.iter().zip(responses);
+        pairs.filter(|(member, response)| member.is_required() && matches!(response, Some(Ok(_)))).count()
     }
 
     /// The objects that at least `min_holders` required replicas have.
     fn merge_listings(&self, responses: Vec<Option<ListResult>>, min_holders: usize) -> Vec<ObjectMeta> {
         let kept =
-            self.copies_by_key(responses).into_values().filter(|(required, _)| *required >= min_holders);
-        kept.filter_map(|(_, metas)| merge_metadata(metas)).collect()
+            self.holders_by_key(&responses).into_iter().filter(|(_, one)| one.required_count >= min_holders);
+        kept.map(|(key, holders)| ObjectMeta { key, size: holders.size(), modified: holders.modified })
+            .collect()
     }
 
-    /// For each key, the number of required replicas that have it, and what every replica says of it.
-    fn copies_by_key(
-        &self,
-        responses: Vec<Option<ListResult>>,
-    ) -> BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> {
-        let mut union: BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> = BTreeMap::new();
-        for (member, response) in self.members.iter().zip(responses) {
-            let listed = response.and_then(Result::ok).unwrap_or_default();
-            for meta in listed.into_iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
-                let (required_holders, metas) = union.entry(meta.key.clone()).or_default();
-                *required_holders += usize::from(member.is_required());
-                metas.push(meta);
+    pub(super) fn holders_by_key(&self, responses: &[Option<ListResult>]) -> BTreeMap<ObjectKey, Holders> {
+        let mut union: BTreeMap<ObjectKey, Holders> = BTreeMap::new();
+        for (index, (member, response)) in self.members.iter().zip(responses).enumerate() {
+            let Some(Ok(listed)) = response else { continue };
+            for meta in listed.iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
+                let holders = union.entry(meta.key.clone()).or_default();
+                holders.sizes.push((index, meta.size));
+                holders.required_count += usize::from(member.is_required());
+                holders.modified = holders.modified.into_iter().chain(meta.modified).min();
             }
         }
         union
     }
-}
-
-/// Merges metadata using the most common size. The larger wins a tie, because damage usually truncates.
-fn merge_metadata(metas: Vec<ObjectMeta>) -> Option<ObjectMeta> {
-    let size = most_common(metas.iter().map(|meta| meta.size))?;
-    let modified = metas.iter().filter_map(|meta| meta.modified).min();
-    let key = metas.into_iter().next()?.key;
-    Some(ObjectMeta { key, size, modified })
 }

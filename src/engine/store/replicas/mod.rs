@@ -68,7 +68,6 @@ use tokio::sync::Semaphore;
 use crate::store::archive::ColdStorage;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
-use crate::store::random::mix;
 pub use crate::store::replicas::catch_up::{DEEP_SYNC_HINT, SpareRules, SyncContext, SyncStats};
 use crate::store::replicas::queue::{MissedOperation, ReplicaQueue};
 pub use crate::store::replicas::replica::{DivergedStore, Replica};
@@ -141,11 +140,10 @@ impl ReplicatedStore {
         }
         let piece_permits = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
         let mut members = Vec::new();
-        for (OpenedReplica { spec, store }, number) in replicas.into_iter().zip(0u64..) {
+        for OpenedReplica { spec, store } in replicas {
             let queue = queue_dir.map(|directory| ReplicaQueue::open(directory, &spec.name, spec.role));
             let queue = queue.transpose().map_err(ReplicaSetError::Queue)?.unwrap_or_default();
-            let seed = mix(number ^ u64::from(std::process::id()) << 8);
-            members.push(Arc::new(Replica::new(spec, store, queue, options.timeouts, seed)));
+            members.push(Arc::new(Replica::new(spec, store, queue, options.timeouts)));
         }
         Ok(Self(Arc::new(ReplicaSet {
             members,

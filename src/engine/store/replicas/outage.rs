@@ -61,7 +61,7 @@ impl ReplicaSet {
             let mut needed = listed.holders.iter().filter(|(key, _)| is_needed(key));
             listed.holders.contains_key(snapshot)
                 && !member.queue.has_pending_put(is_pack)
-                && needed.all(|(_, holders)| holders.iter().any(|(at, _)| at == index))
+                && needed.all(|(_, holders)| holders.size_on(*index).is_some())
         };
         self.members.iter().enumerate().filter(has_all).map(|(_, member)| member.spec.name.clone()).collect()
     }

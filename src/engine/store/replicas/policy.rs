@@ -1,6 +1,6 @@
 //! Orders replicas for a read, as the read policy says. Weights and health count under every policy.
 
-use crate::store::random::mix;
+use crate::store::random::{fraction, mix};
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::spec::ReadPolicy;
 use crate::store::replicas::speed::SpeedEstimate;
@@ -68,8 +68,7 @@ fn rendezvous_score(name: &str, key: &str) -> f64 {
     hasher.update(&(name.len() as u64).to_le_bytes()).update(name.as_bytes()).update(key.as_bytes());
     let mut bytes = [0; 8];
     hasher.finalize_xof().fill(&mut bytes);
-    let uniform = ((u64::from_le_bytes(bytes) >> 11) as f64 + 0.5) / (1u64 << 53) as f64;
-    -uniform.ln()
+    -fraction(u64::from_le_bytes(bytes)).ln()
 }
 
 /// Moves the replica whose turn it is to the front. Each replica gets `weight` turns per cycle.

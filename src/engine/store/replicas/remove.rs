@@ -3,20 +3,17 @@
 //! A mirror that misses a prune keeps an older state of the repository, which may become the only one. So it loses no data
 //! through its queue: `maintain::needs` finds its garbage, once it has caught up.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-
-use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::queue::MissedOperation;
+use crate::store::replicas::{Replica, ReplicaSet};
 
 /// Minimum wait for a failing replica once a quorum has acknowledged the deletion.
 const GRACE: Duration = Duration::from_millis(500);
@@ -33,56 +30,39 @@ impl ReplicaSet {
                 .to_owned();
             return Err(self.quorum_error(key, "delete", why));
         }
-        let mut failures: Vec<(usize, StoreError)> = Vec::new();
-        let mut removed_count = 0;
-        let mut deletes = JoinSet::new();
-        let mut outstanding = BTreeSet::new();
-        for (index, member) in self.members.iter().enumerate() {
-            if member.is_participating() || member.is_required() {
-                let (member, key) = (Arc::clone(member), key.clone());
-                deletes.spawn(async move { (index, member.delete(&key).await) });
-                outstanding.insert(index);
-            } else {
-                failures.push((index, member.excluded_error()));
-            }
-        }
+        let is_asked =
+            Vec::from_iter(self.members.iter().map(|one| one.is_participating() || one.is_required()));
+        let request = |(member, is_asked): (&Arc<Replica>, &bool)| {
+            let (member, key) = (Arc::clone(member), key.clone());
+            is_asked.then_some(async move { member.delete(&key).await })
+        };
         // A distant replica is no failed one. A revoked slot can still be opened on any replica that keeps it.
-        let are_healthy = outstanding.iter().all(|at| self.members[*at].state() == BreakerState::Closed);
+        let are_healthy = self
+            .members
+            .iter()
+            .zip(&is_asked)
+            .all(|(one, is_asked)| !is_asked || one.state() == BreakerState::Closed);
         let is_worth_waiting =
             key.kind() == ObjectKind::Slot || are_healthy && key.kind() != ObjectKind::Session;
         let grace = if is_worth_waiting { self.options.timeouts.read_timeout } else { GRACE };
-        gather(deletes, grace, |at, result| {
-            outstanding.remove(&at);
-            match result {
-                Ok(()) => {
-                    removed_count += usize::from(self.members[at].is_required());
-                    self.record_caught_up(&self.members[at], key);
-                }
-                Err(error) => failures.push((at, error)),
-            }
-            removed_count >= self.write_quorum()
-        })
-        .await;
-        for index in outstanding {
-            self.members[index].record_too_slow();
-            failures.push((index, self.members[index].excluded_error()));
-        }
+        let deletes = self.members.iter().zip(&is_asked).map(request).collect();
+        let responses = gather(deletes, grace, |all| self.count_responses(all) >= self.write_quorum()).await;
+        let (removed_count, mut errors) = (self.count_responses(&responses), Vec::new());
         // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
-        let always_queues = key.kind() == ObjectKind::Session;
-        if removed_count >= self.write_quorum() || always_queues {
-            for member in failures.iter().map(|(at, _)| &self.members[*at]) {
-                if member.is_required() || is_always_safe_to_delete(key) {
-                    self.record_missed(member, key, MissedOperation::Delete);
-                } else {
-                    self.record_caught_up(member, key);
-                }
+        let is_final = removed_count >= self.write_quorum() || key.kind() == ObjectKind::Session;
+        for ((member, response), is_asked) in self.members.iter().zip(responses).zip(is_asked) {
+            if is_asked && response.is_none() {
+                member.record_too_slow();
             }
+            let error = response.unwrap_or_else(|| Err(member.excluded_error())).err();
+            if error.is_some() && is_final && (member.is_required() || is_always_safe_to_delete(key)) {
+                self.record_missed(member, key, MissedOperation::Delete);
+            } else if error.is_none() || is_final {
+                self.record_caught_up(member, key);
+            }
+            errors.extend(error.map(|error| format!("{}: {}", member.spec.name, chain(&error))));
         }
         if removed_count < self.write_quorum() {
-            let errors: Vec<String> = failures
-                .iter()
-                .map(|(at, error)| format!("{}: {}", self.members[*at].spec.name, chain(error)))
-                .collect();
             return Err(self.write_quorum_error(key, "delete", removed_count, errors));
         }
         Ok(())

@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
@@ -54,32 +53,32 @@ impl ReplicaSet {
     ) -> Vec<Option<Result<Bytes, StoreError>>> {
         let bytes = max_bytes.min(TYPICAL_OBJECT_BYTES);
         let threshold_of = |at: usize| self.hedge_threshold(at, bytes);
-        let mut tasks = JoinSet::new();
-        for index in 0..self.members.len() {
-            let (set, key) = (Arc::clone(self), key.clone());
+        let request = |(index, member): (usize, &Arc<Replica>)| {
             // With `accept_early`, briefly try replicas with open breakers too: one may have the only good copy.
-            let short_timeout = accept_early
-                .as_ref()
-                .map(|_| self.members[index].failover_read_timeout(bytes, threshold_of(index)));
-            tasks.spawn(async move {
-                let copy = match short_timeout {
-                    Some(limit) if !set.members[index].queue.has_pending_delete(&key) => {
-                        set.members[index].get(&key, max_bytes, limit).await
-                    }
-                    _ => set.read_copy(index, &key, max_bytes).await,
-                };
-                (index, copy)
-            });
-        }
-        let longest_threshold = (0..self.members.len()).filter_map(threshold_of).max();
-        let mut copies: Vec<Option<Result<Bytes, StoreError>>> = self.members.iter().map(|_| None).collect();
-        gather(tasks, longest_threshold.unwrap_or_default().max(GRACE), |at, answer| {
-            let is_accepted =
-                answer.as_ref().is_ok_and(|body| accept_early.as_mut().is_some_and(|is| is(body)));
-            copies[at] = Some(answer);
-            is_accepted
+            let is_brief = accept_early.is_some() && !member.queue.has_pending_delete(key);
+            let timeout = member.failover_read_timeout(bytes, threshold_of(index));
+            let (set, key) = (Arc::clone(self), key.clone());
+            Some(async move {
+                match is_brief {
+                    true => set.members[index].get(&key, max_bytes, timeout).await,
+                    false => set.read_copy(index, &key, max_bytes).await,
+                }
+            })
+        };
+        let requests = self.members.iter().enumerate().map(request).collect();
+        let grace = (0..self.members.len()).filter_map(threshold_of).fold(GRACE, Duration::max);
+        gather(requests, grace, |all| {
+            accept_early.as_mut().is_some_and(|is_good| all.iter().flatten().flatten().any(is_good))
         })
-        .await;
+        .await
+    }
+
+    /// Every replica's copy, if it can be read.
+    pub(crate) async fn readable_copies(&self, key: &ObjectKey, max_bytes: u64) -> Vec<Option<Bytes>> {
+        let mut copies = Vec::new();
+        for index in 0..self.members.len() {
+            copies.push(self.read_copy(index, key, max_bytes).await.ok());
+        }
         copies
     }
 

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -25,6 +25,9 @@ use crate::sys::parallel::lock;
 /// Minimum speed tolerated from an unmeasured replica when another replica can be asked.
 const UNMEASURED_BYTES_PER_SECOND: u64 = 1 << 20;
 
+/// The breakers count time from here.
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+
 pub type ListResult = Result<Vec<ObjectMeta>, StoreError>;
 
 /// A replica's store that is left out, because its history differs from that of the others.
@@ -35,7 +38,7 @@ pub struct DivergedStore {
     pub snapshots: Vec<ObjectKey>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Replica {
     pub spec: ReplicaSpec,
     pub queue: ReplicaQueue,
@@ -55,18 +58,19 @@ pub struct Replica {
     pub refuses_sidecars: AtomicBool,
     /// Number of damaged objects this replica has returned.
     damaged_reads: AtomicU32,
-    store: RwLock<Result<Arc<dyn Store>, String>>,
     diverged: OnceLock<DivergedStore>,
     cold_keys: Mutex<HashSet<ObjectKey>>,
-    metrics: Mutex<ReplicaMetrics>,
+    connection: Mutex<Connection>,
     in_flight_requests: AtomicU64,
     outstanding_bytes: AtomicU64,
-    created_at: Instant,
     timeouts: ReplicaTimeouts,
 }
 
 #[derive(Debug, Default)]
-struct ReplicaMetrics {
+struct Connection {
+    /// `None` while the replica is excluded, for the reason `exclusion`.
+    store: Option<Arc<dyn Store>>,
+    exclusion: Option<String>,
     breaker: CircuitBreaker,
     speed: SpeedEstimate,
     last_error: Option<String>,
@@ -82,29 +86,10 @@ impl Replica {
         store: Result<Arc<dyn Store>, String>,
         queue: ReplicaQueue,
         timeouts: ReplicaTimeouts,
-        seed: u64,
     ) -> Self {
-        let metrics = ReplicaMetrics { breaker: CircuitBreaker::new(seed), ..ReplicaMetrics::default() };
-        Self {
-            spec,
-            queue,
-            background_writes: AtomicUsize::new(0),
-            missed_count: AtomicU64::new(0),
-            repaired_count: AtomicU64::new(0),
-            is_missing_data: AtomicBool::new(false),
-            unqueued_missing_count: AtomicU64::new(0),
-            is_awaited: AtomicBool::new(false),
-            refuses_sidecars: AtomicBool::new(false),
-            damaged_reads: AtomicU32::new(0),
-            store: RwLock::new(store),
-            diverged: OnceLock::new(),
-            cold_keys: Mutex::default(),
-            metrics: Mutex::new(metrics),
-            in_flight_requests: AtomicU64::new(0),
-            outstanding_bytes: AtomicU64::new(0),
-            created_at: Instant::now(),
-            timeouts,
-        }
+        let connection =
+            Connection { store: store.clone().ok(), exclusion: store.err(), ..Connection::default() };
+        Self { spec, queue, timeouts, connection: Mutex::new(connection), ..Self::default() }
     }
 
     pub fn is_required(&self) -> bool {
@@ -113,7 +98,7 @@ impl Replica {
 
     /// The replica's store, unless the replica is excluded.
     pub fn store(&self) -> Option<Arc<dyn Store>> {
-        self.store.read().unwrap_or_else(PoisonError::into_inner).as_ref().ok().cloned()
+        lock(&self.connection).store.clone()
     }
 
     pub(crate) fn is_cold(&self, key: &ObjectKey) -> bool {
@@ -131,7 +116,8 @@ impl Replica {
     }
 
     pub(crate) fn exclude(&self, why: String) {
-        *self.store.write().unwrap_or_else(PoisonError::into_inner) = Err(why);
+        let mut connection = lock(&self.connection);
+        (connection.store, connection.exclusion) = (None, Some(why));
     }
 
     pub(super) fn leave_out(&self, diverged: DivergedStore) {
@@ -145,31 +131,29 @@ impl Replica {
     }
 
     pub fn include(&self, store: Arc<dyn Store>) {
-        *self.store.write().unwrap_or_else(PoisonError::into_inner) = Ok(store);
+        lock(&self.connection).store = Some(store);
     }
 
     /// Why the replica is excluded, or else its last error.
     pub fn last_error(&self) -> Option<String> {
-        match &*self.store.read().unwrap_or_else(PoisonError::into_inner) {
-            Err(why) => Some(why.clone()),
-            Ok(_) => lock(&self.metrics).last_error.clone(),
-        }
+        let Connection { store, exclusion, last_error, .. } = &*lock(&self.connection);
+        if store.is_some() { last_error.clone() } else { exclusion.clone() }
     }
 
     pub(crate) fn state(&self) -> BreakerState {
         match self.store() {
-            Some(_) => lock(&self.metrics).breaker.state(self.created_at.elapsed()),
+            Some(_) => lock(&self.connection).breaker.state(START.elapsed()),
             None => BreakerState::Open,
         }
     }
 
     /// Whether the breaker opened because of damaged data rather than failed requests.
     pub(crate) fn is_avoided_for_damage(&self) -> bool {
-        self.store().is_some() && lock(&self.metrics).breaker.opened_by_damage
+        self.store().is_some() && lock(&self.connection).breaker.opened_by_damage
     }
 
     pub(crate) fn allow_request(&self) -> bool {
-        self.store().is_some() && lock(&self.metrics).breaker.allow_request(self.created_at.elapsed())
+        self.store().is_some() && lock(&self.connection).breaker.allow_request(START.elapsed())
     }
 
     /// Whether to include it in requests to all replicas. Returning damaged data does not exclude it.
@@ -183,7 +167,7 @@ impl Replica {
             name: &self.spec.name,
             weight: self.spec.weight,
             state,
-            speed: lock(&self.metrics).speed,
+            speed: lock(&self.connection).speed,
             in_flight_requests: self.in_flight_requests.load(Ordering::Relaxed),
             outstanding_bytes: self.outstanding_bytes.load(Ordering::Relaxed),
         }
@@ -210,7 +194,7 @@ impl Replica {
 
     /// How long a read of `bytes` may take before it counts as late.
     pub(crate) fn hedge_threshold(&self, bytes: u64) -> Option<Duration> {
-        lock(&self.metrics).speed.hedge_threshold(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
+        lock(&self.connection).speed.hedge_threshold(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
     }
 
     /// Sends a request with timeout `timeout`. If `bytes` is given, also measures the read speed.
@@ -235,15 +219,15 @@ impl Replica {
         let is_response = |error: &StoreError| {
             is_definite_response(error) || error.is_unreadable() || matches!(error, StoreError::Cold { .. })
         };
-        let mut metrics = lock(&self.metrics);
+        let mut connection = lock(&self.connection);
         if let Some(error) = result.as_ref().err().filter(|error| !is_response(error)) {
-            metrics.breaker.record_failure(self.created_at.elapsed());
-            metrics.last_error = Some(chain(error));
+            connection.breaker.record_failure(START.elapsed());
+            connection.last_error = Some(chain(error));
         } else {
-            metrics.last_response_at = Some(Instant::now());
-            metrics.breaker.record_success();
-            metrics.last_error.take_if(|_| result.is_ok());
-            bytes.inspect(|bytes| metrics.speed.record(if result.is_ok() { *bytes } else { 0 }, elapsed));
+            connection.last_response_at = Some(Instant::now());
+            connection.breaker.record_success();
+            connection.last_error.take_if(|_| result.is_ok());
+            bytes.inspect(|bytes| connection.speed.record(if result.is_ok() { *bytes } else { 0 }, elapsed));
         }
         result
     }
@@ -325,29 +309,30 @@ impl Replica {
     /// Records that a write to this replica continues in the background.
     pub(crate) fn record_background_write(&self) {
         self.background_writes.fetch_add(1, Ordering::SeqCst);
-        lock(&self.metrics).backgrounded_at = Some(Instant::now());
+        lock(&self.connection).backgrounded_at = Some(Instant::now());
     }
 
     /// How long the replica has been silent while writes to it continue in the background.
     pub(crate) fn time_without_response(&self) -> Option<Duration> {
-        let metrics = lock(&self.metrics);
-        let since = metrics.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
-        metrics.last_response_at.is_none_or(|answered| answered < since).then(|| since.elapsed())
+        let connection = lock(&self.connection);
+        let since =
+            connection.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
+        connection.last_response_at.is_none_or(|answered| answered < since).then(|| since.elapsed())
     }
 
     /// Records that a request was abandoned because enough other replicas had answered much earlier.
     pub(crate) fn record_too_slow(&self) {
-        let mut metrics = lock(&self.metrics);
-        metrics.breaker.record_failure(self.created_at.elapsed());
-        metrics.last_error = Some("it was too slow".into());
+        let mut connection = lock(&self.connection);
+        connection.breaker.record_failure(START.elapsed());
+        connection.last_error = Some("it was too slow".into());
     }
 
     /// Records that this replica's copy of `key` is damaged, or was damaged in transit.
     pub(crate) fn record_damage(&self, key: &ObjectKey) {
         let damage_count = self.damaged_reads.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        let mut metrics = lock(&self.metrics);
-        metrics.breaker.record_damage(self.created_at.elapsed(), damage_count);
-        metrics.last_error = Some(format!("it returned a damaged copy of {key}"));
+        let mut connection = lock(&self.connection);
+        connection.breaker.record_damage(START.elapsed(), damage_count);
+        connection.last_error = Some(format!("it returned a damaged copy of {key}"));
     }
 
     pub(crate) fn excluded_error(&self) -> StoreError {

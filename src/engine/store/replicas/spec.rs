@@ -30,7 +30,7 @@ impl ReplicaRole {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaSpec {
     /// Unique within the repository.
     pub name: String,

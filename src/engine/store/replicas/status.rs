@@ -88,7 +88,7 @@ impl ReplicaSet {
             state: if is_ok { "ok" } else { "degraded" },
             write_quorum: self.write_quorum(),
             thin_snapshots,
-            hedged_reads: self.hedged_read_count(),
+            hedged_reads: self.hedged_read_count.load(Ordering::Relaxed),
             replicas,
         }
     }

@@ -8,17 +8,18 @@
 //! return. Other objects have no effect on their own, and can stay.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
+use crate::store::replicas::gather::join_before;
 use crate::store::replicas::queue::MissedOperation;
 use crate::store::replicas::replica::{Replica, is_definite_response};
 use crate::store::sidecar;
@@ -36,13 +37,7 @@ enum PutOutcome {
     Ambiguous,
 }
 
-struct PutProgress {
-    /// Each replica's result; `None` while its write is in progress.
-    outcomes: Vec<Option<PutOutcome>>,
-    /// Whether each unfinished write was queued as missed. Success removes the queue entry.
-    queued: Vec<Arc<AtomicBool>>,
-    errors: Vec<String>,
-}
+type WriteResult = Result<(), StoreError>;
 
 impl ReplicaSet {
     /// Writes `body` to every replica that can be reached; with `overwrite`, it overwrites an existing object.
@@ -53,63 +48,78 @@ impl ReplicaSet {
         overwrite: bool,
     ) -> Result<(), StoreError> {
         self.await_replicas(self.write_quorum()).await;
-        let started_at = Instant::now();
-        let targets = self.write_targets(key);
-        let mut progress = PutProgress {
-            outcomes: targets.iter().map(|is_target| (!is_target).then_some(PutOutcome::Failed)).collect(),
-            queued: targets.iter().map(|_| Arc::default()).collect(),
-            errors: Vec::new(),
-        };
-        let (sender, mut responses) = mpsc::unbounded_channel();
+        let (started_at, targets, mut writes) = (Instant::now(), self.write_targets(key), JoinSet::new());
         for index in (0..targets.len()).filter(|at| targets[*at]) {
-            let (set, queued, sender) =
-                (Arc::clone(self), Arc::clone(&progress.queued[index]), sender.clone());
-            let (key, body) = (key.clone(), body.clone());
-            tokio::spawn(async move {
-                let member = &set.members[index];
-                let has_pending_delete = member.queue.has_pending_delete(&key);
-                if has_pending_delete {
-                    // If the delete fails, the write below reports the problem.
-                    let _ = member.delete(&key).await;
-                }
-                let result = member.write(&key, body, overwrite).await;
-                if has_pending_delete && result.is_ok() {
-                    set.record_caught_up(member, &key);
-                }
-                let has_arrived = matches!(result, Ok(()) | Err(StoreError::AlreadyExists { .. }));
-                // There is no receiver once the quorum has been reached and the grace period is over.
-                let _ = sender.send((index, result));
-                set.finish_background_write(index, &queued, &key, has_arrived);
-            });
+            let (set, key, body) = (Arc::clone(self), key.clone(), body.clone());
+            writes.spawn(
+                async move { (index, set.write_to(&set.members[index], &key, body, overwrite).await) },
+            );
         }
-        drop(sender);
-        let mut deadline: Option<Instant> = None;
-        while self.should_wait(&progress.outcomes, deadline.is_some()) {
-            let time_left =
-                deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
-            let Ok(Some((index, result))) = tokio::time::timeout(time_left, responses.recv()).await else {
-                break;
-            };
-            progress.outcomes[index] = Some(self.classify_result(index, result, &mut progress.errors));
+        // An outcome is `None` while its write is in progress.
+        let mut outcomes =
+            Vec::from_iter(targets.iter().map(|is_target| (!is_target).then_some(PutOutcome::Failed)));
+        let (mut errors, mut deadline) = (Vec::new(), None);
+        while self.should_wait(&outcomes, deadline.is_some())
+            && let Some(joined) = join_before(&mut writes, deadline).await
+        {
+            let Ok((index, result)) = joined else { continue };
+            outcomes[index] = Some(match result {
+                Ok(()) => PutOutcome::Created,
+                Err(StoreError::AlreadyExists { .. }) => PutOutcome::Exists,
+                Err(error) => {
+                    errors.push(format!("{}: {}", self.members[index].spec.name, chain(&error)));
+                    if is_definite_response(&error) { PutOutcome::Failed } else { PutOutcome::Ambiguous }
+                }
+            });
             if deadline.is_none()
-                && self.count_required_with(&progress.outcomes, &[PutOutcome::Created]) >= self.write_quorum()
+                && self.count_required_with(&outcomes, &[PutOutcome::Created]) >= self.write_quorum()
             {
                 let grace = (started_at.elapsed() * 4).max(GRACE_MIN).min(self.options.timeouts.tail_grace);
                 deadline = Some(Instant::now() + grace);
             }
         }
-        self.move_to_background(key, &mut progress, &mut responses);
-        if progress.outcomes.contains(&Some(PutOutcome::Created)) {
+        for (member, _) in self.members.iter().zip(&outcomes).filter(|(_, put)| put.is_none()) {
+            self.record_missed(member, key, MissedOperation::Put);
+            member.record_background_write();
+            errors.push(format!("{}: it is slow", member.spec.name));
+        }
+        if !writes.is_empty() {
+            tokio::spawn(Arc::clone(self).finish_in_background(key.clone(), writes));
+        }
+        let is_created = outcomes.contains(&Some(PutOutcome::Created));
+        for (at, put) in outcomes.iter_mut().enumerate() {
             // Another machine may have found the object on one replica, and copied it ahead of this write.
-            for (at, put) in
-                progress.outcomes.iter_mut().enumerate().filter(|(_, put)| **put == Some(PutOutcome::Exists))
+            let may_be_ours = is_created && *put == Some(PutOutcome::Exists);
+            if may_be_ours
+                && self.read_copy(at, key, body.len() as u64).await.is_ok_and(|found| found == body)
             {
-                if self.read_copy(at, key, body.len() as u64).await.is_ok_and(|found| found == body) {
-                    *put = Some(PutOutcome::Created);
-                }
+                *put = Some(PutOutcome::Created);
             }
         }
-        self.finish_write(key, progress, overwrite).await
+        self.finish_write(key, &outcomes, errors, overwrite).await
+    }
+
+    async fn write_to(&self, member: &Replica, key: &ObjectKey, body: Bytes, overwrite: bool) -> WriteResult {
+        if !member.queue.has_pending_delete(key) {
+            return member.write(key, body, overwrite).await;
+        }
+        // If the delete fails, the write reports the problem.
+        let _ = member.delete(key).await;
+        member.write(key, body, overwrite).await.inspect(|()| self.record_caught_up(member, key))
+    }
+
+    /// Waits for `writes`, which are queued as missed, and removes the entries of those that succeed.
+    async fn finish_in_background(
+        self: Arc<Self>,
+        key: ObjectKey,
+        mut writes: JoinSet<(usize, WriteResult)>,
+    ) {
+        while let Some(Ok((index, result))) = writes.join_next().await {
+            if matches!(result, Ok(()) | Err(StoreError::AlreadyExists { .. })) {
+                self.record_caught_up(&self.members[index], &key);
+            }
+            self.members[index].background_writes.fetch_sub(1, Ordering::SeqCst);
+        }
     }
 
     /// Deletes `key` from every replica that may have received it. Failed deletes are queued.
@@ -150,22 +160,6 @@ impl ReplicaSet {
         unfinished.any(|(member, _)| !has_quorum || member.time_without_response().is_none())
     }
 
-    fn classify_result(
-        &self,
-        index: usize,
-        result: Result<(), StoreError>,
-        errors: &mut Vec<String>,
-    ) -> PutOutcome {
-        match result {
-            Ok(()) => PutOutcome::Created,
-            Err(StoreError::AlreadyExists { .. }) => PutOutcome::Exists,
-            Err(error) => {
-                errors.push(format!("{}: {}", self.members[index].spec.name, chain(&error)));
-                if is_definite_response(&error) { PutOutcome::Failed } else { PutOutcome::Ambiguous }
-            }
-        }
-    }
-
     fn count_required_with(&self, outcomes: &[Option<PutOutcome>], wanted: &[PutOutcome]) -> usize {
         let is_match = |(member, put): (&Arc<Replica>, &Option<PutOutcome>)| {
             member.is_required() && put.is_some_and(|put| wanted.contains(&put))
@@ -173,56 +167,15 @@ impl ReplicaSet {
         self.members.iter().zip(outcomes).filter(|pair| is_match(*pair)).count()
     }
 
-    /// Queues writes that are still in progress, so that they can continue in the background.
-    fn move_to_background(
-        &self,
-        key: &ObjectKey,
-        progress: &mut PutProgress,
-        responses: &mut mpsc::UnboundedReceiver<(usize, Result<(), StoreError>)>,
-    ) {
-        for (index, member) in
-            self.members.iter().enumerate().filter(|(at, _)| progress.outcomes[*at].is_none())
-        {
-            self.record_missed(member, key, MissedOperation::Put);
-            member.record_background_write();
-            progress.queued[index].store(true, Ordering::SeqCst);
-            progress.errors.push(format!("{}: it is slow", member.spec.name));
-        }
-        // A write that finished while it was being queued may not have cleared its entry.
-        while let Ok((index, result)) = responses.try_recv() {
-            if progress.outcomes[index].is_none() {
-                let outcome = self.classify_result(index, result, &mut progress.errors);
-                progress.outcomes[index] = Some(outcome);
-                let has_arrived = matches!(outcome, PutOutcome::Created | PutOutcome::Exists);
-                self.finish_background_write(index, &progress.queued[index], key, has_arrived);
-            }
-        }
-    }
-
-    /// Finishes a background write, and removes its queue entry if the object `has_arrived`.
-    fn finish_background_write(
-        &self,
-        index: usize,
-        is_queued: &AtomicBool,
-        key: &ObjectKey,
-        has_arrived: bool,
-    ) {
-        if is_queued.swap(false, Ordering::SeqCst) {
-            self.members[index].background_writes.fetch_sub(1, Ordering::SeqCst);
-            if has_arrived {
-                self.record_caught_up(&self.members[index], key);
-            }
-        }
-    }
-
     async fn finish_write(
         &self,
         key: &ObjectKey,
-        progress: PutProgress,
+        outcomes: &[Option<PutOutcome>],
+        errors: Vec<String>,
         overwrite: bool,
     ) -> Result<(), StoreError> {
         use PutOutcome::{Created, Exists};
-        let (outcomes, quorum) = (&progress.outcomes, self.write_quorum());
+        let quorum = self.write_quorum();
         let created_count = self.count_required_with(outcomes, &[Created]);
         let members_with = |is_match: fn(Option<PutOutcome>) -> bool| {
             self.members
@@ -248,14 +201,14 @@ impl ReplicaSet {
         }
         if self.may_miss_quorum(key) && outcomes.contains(&Some(Created)) {
             members_with(|put| put != Some(Created)).for_each(queue);
-            self.record_quorum_failure(self.describe_failures(progress.errors));
+            self.record_quorum_failure(self.describe_failures(errors));
             return Ok(());
         }
         // Only roll back a new decision. One being rewritten was already in force and must stay.
         if !overwrite && key.kind() == ObjectKind::Decision {
             self.roll_back(key, outcomes).await;
         }
-        Err(self.write_quorum_error(key, "write", created_count, progress.errors))
+        Err(self.write_quorum_error(key, "write", created_count, errors))
     }
 
     /// Waits up to `timeout` for background writes, but not for replicas silent for half that time.

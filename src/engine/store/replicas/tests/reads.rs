@@ -62,7 +62,7 @@ fn slow_reads_are_hedged_within_the_budget() {
     let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
     client.create(&key("packs/00/a"), body("0123456789")).unwrap();
     let read = || client.get_range(&key("packs/00/a"), 0..10).unwrap();
-    let hedged = || client.with_replicas(|set| std::future::ready(set.hedged_read_count())).unwrap();
+    let hedged = || client.replica_state().unwrap().hedged_reads;
     for _ in 0..200 {
         read();
     }
