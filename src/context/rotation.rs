@@ -85,14 +85,12 @@ pub fn replica_title(state: &Path, spec: &ReplicaSpec) -> String {
 pub fn rotations(context: &Context, choice: &RepositoryChoice) -> Vec<RotationStatus> {
     let rotation_status = |(number, url): (usize, &str)| {
         let location = location::parse(url).ok()?.location();
-        let location = if choice.replicas.is_empty() { location } else { replica_key(&location) };
+        let replica = choice.replicas.get(number);
+        let location = if replica.is_some() { replica_key(&location) } else { location };
         Some(RotationStatus {
             repository: choice.title(),
-            replica: choice.replicas.get(number).map(|spec| spec.name.clone()),
-            is_required: choice
-                .replicas
-                .get(number)
-                .is_some_and(|spec| spec.role == spec::ReplicaRole::Required),
+            replica: replica.map(|spec| spec.name.clone()),
+            is_required: replica.is_some_and(|spec| spec.role == spec::ReplicaRole::Required),
             swap_within: context.settings_of(choice).and_then(|settings| settings.swap_within),
             rotation: load(context, &location),
             location,

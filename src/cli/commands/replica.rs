@@ -114,16 +114,11 @@ pub(crate) fn run(command: &ReplicaCommand, context: &Context) -> CommandResult 
             _ => status::status(context, is_deep, &mut activity.metrics),
         };
         let (choice, state) = (context.repository(None)?, context.state_dir().unwrap_or_default());
-        for one in
-            activity.metrics.replicas.iter().flatten().filter(|one| !one.is_up || one.missing_objects > 0)
-        {
-            let title = choice
-                .replicas
-                .iter()
-                .find(|spec| spec.name == one.name)
-                .map(|spec| rotation::replica_title(&state, spec));
-            activity.findings +=
-                &format!("replica {} is down or behind\n", title.as_ref().unwrap_or(&one.name));
+        let reported = activity.metrics.replicas.iter().flatten();
+        for one in reported.filter(|one| !one.is_up || one.missing_objects > 0) {
+            let spec = choice.replicas.iter().find(|spec| spec.name == one.name);
+            let title = spec.map_or(one.name.clone(), |spec| rotation::replica_title(&state, spec));
+            activity.findings += &format!("replica {title} is down or behind\n");
         }
         result
     })

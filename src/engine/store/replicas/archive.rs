@@ -55,8 +55,7 @@ impl ReplicaSet {
 
     /// The replica whose copy is the warmest, and how warm it is.
     async fn warmest_copy(&self, key: &ObjectKey) -> Result<(&Replica, ArchiveStatus), StoreError> {
-        let mut best: Option<(&Replica, ArchiveStatus)> = None;
-        let mut failure = None;
+        let (mut copies, mut failure) = (Vec::new(), None);
         for member in self.holders(key) {
             let query_status = |store: Arc<dyn Store>| async move {
                 match store.cold_storage() {
@@ -64,29 +63,18 @@ impl ReplicaSet {
                     None => store.stat(key).await.map(|_| ArchiveStatus::Warm),
                 }
             };
-            let status = match member.request(member.read_timeout(0), None, query_status).await {
-                Ok(warmth) => warmth,
-                Err(error) => {
-                    failure.get_or_insert(error);
-                    continue;
+            match member.request(member.read_timeout(0), None, query_status).await {
+                Ok(status) => {
+                    member.set_warm(key, status == ArchiveStatus::Warm);
+                    if status == ArchiveStatus::Warm {
+                        return Ok((member, status));
+                    }
+                    copies.push((&**member, status));
                 }
-            };
-            member.set_warm(key, status == ArchiveStatus::Warm);
-            if best.as_ref().is_none_or(|(_, best)| rank(status) < rank(*best)) {
-                best = Some((member, status));
-            }
-            if status == ArchiveStatus::Warm {
-                break;
+                Err(error) => failure = failure.or(Some(error)),
             }
         }
-        best.ok_or_else(|| failure.unwrap_or_else(|| self.not_found(key)))
-    }
-}
-
-fn rank(status: ArchiveStatus) -> u8 {
-    match status {
-        ArchiveStatus::Warm => 0,
-        ArchiveStatus::Warming(_) => 1,
-        ArchiveStatus::Cold(_) => 2,
+        let warmest = copies.into_iter().min_by_key(|(_, status)| matches!(status, ArchiveStatus::Cold(_)));
+        warmest.ok_or_else(|| failure.unwrap_or_else(|| self.not_found(key)))
     }
 }

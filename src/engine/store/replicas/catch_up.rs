@@ -319,15 +319,10 @@ impl ReplicaSet {
         self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await.into_iter().flatten().collect()
     }
 
-    /// Reads the other replicas' copies until two match. For a contested key, reads all of them.
-    async fn get_from_others(
-        &self,
-        excluded_index: usize,
-        key: &ObjectKey,
-    ) -> Result<Vec<Bytes>, StoreError> {
+    /// Reads the copies of the replicas other than `index` until two match. For a contested key, reads all of them.
+    async fn get_from_others(&self, index: usize, key: &ObjectKey) -> Result<Vec<Bytes>, StoreError> {
         let (mut copies, mut failure) = (Vec::new(), None);
-        let mut others: Vec<usize> =
-            (0..self.members.len()).filter(|other| *other != excluded_index).collect();
+        let mut others = Vec::from_iter((0..self.members.len()).filter(|other| *other != index));
         others.sort_by_key(|other| self.members[*other].state() != BreakerState::Closed);
         for other in others {
             match self.read_copy(other, key, limits::PACK_MAX_BYTES).await {

@@ -60,7 +60,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
@@ -95,7 +95,7 @@ pub(crate) struct OpenedReplica {
 #[derive(Clone, Debug)]
 pub struct ReplicatedStore(Arc<ReplicaSet>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ReplicaSet {
     members: Vec<Arc<Replica>>,
     options: ReplicaSetOptions,
@@ -103,7 +103,7 @@ pub struct ReplicaSet {
     read_count: AtomicU64,
     hedged_read_count: AtomicU64,
     /// Limits the pieces of large reads in progress.
-    piece_permits: Semaphore,
+    piece_permits: OnceLock<Semaphore>,
     /// Number of failed verifications per key.
     failed_verifications: Mutex<HashMap<ObjectKey, usize>>,
     is_incomplete: AtomicBool,
@@ -138,28 +138,13 @@ impl ReplicatedStore {
         if let Some(why) = spec::validation_error(&specs, options.write_quorum) {
             return Err(ReplicaSetError::Spec(why));
         }
-        let piece_permits = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
         let mut members = Vec::new();
         for OpenedReplica { spec, store } in replicas {
             let queue = queue_dir.map(|directory| ReplicaQueue::open(directory, &spec.name, spec.role));
             let queue = queue.transpose().map_err(ReplicaSetError::Queue)?.unwrap_or_default();
             members.push(Arc::new(Replica::new(spec, store, queue, options.timeouts)));
         }
-        Ok(Self(Arc::new(ReplicaSet {
-            members,
-            options,
-            read_count: AtomicU64::new(0),
-            hedged_read_count: AtomicU64::new(0),
-            piece_permits,
-            failed_verifications: Mutex::default(),
-            is_incomplete: AtomicBool::new(false),
-            outage: outage::OutageState::default(),
-            admission: tokio::sync::Mutex::default(),
-            requires_all: AtomicBool::new(false),
-            undecided_keys: Mutex::default(),
-            under_replicated_snapshots: AtomicU64::new(0),
-            warnings: Mutex::default(),
-        })))
+        Ok(Self(Arc::new(ReplicaSet { members, options, ..ReplicaSet::default() })))
     }
 
     pub fn replica_set(&self) -> &Arc<ReplicaSet> {

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use crate::base::buffer_pool;
@@ -45,8 +46,9 @@ impl ReplicaSet {
             let (set, key) = (Arc::clone(self), key.clone());
             let piece = start..range.end.min(start + PIECE_BYTES);
             pieces.spawn(async move {
+                let permits = || Semaphore::new(set.members.len() * PIECES_PER_REPLICA);
                 // Fails only for a closed semaphore, and this one is never closed.
-                let _permit = set.piece_permits.acquire().await;
+                let _permit = set.piece_permits.get_or_init(permits).acquire().await;
                 (start, set.get_piece(&key, piece).await)
             });
         }

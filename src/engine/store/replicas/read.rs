@@ -79,10 +79,9 @@ impl ReplicaSet {
         let ask_next = |remaining: &mut Vec<usize>, attempts: &mut JoinSet<_>| {
             let Some(index) = remaining.pop() else { return ReplyState::Hedged };
             let (member, key) = (Arc::clone(&self.members[index]), key.clone());
-            let timeout = match remaining.iter().all(|at| self.members[*at].state() == BreakerState::Open) {
-                true => member.read_timeout(bytes),
-                false => member.failover_read_timeout(bytes, self.hedge_threshold(index, bytes)),
-            };
+            let is_last = remaining.iter().all(|at| self.members[*at].state() == BreakerState::Open);
+            let brief = member.failover_read_timeout(bytes, self.hedge_threshold(index, bytes));
+            let timeout = if is_last { member.read_timeout(bytes) } else { brief };
             attempts.spawn(async move {
                 (index, member.request(timeout, Some(bytes), |store| request(store, key)).await)
             });

@@ -59,9 +59,11 @@ impl ReplicaSet {
             let timeout = member.failover_read_timeout(bytes, threshold_of(index));
             let (set, key) = (Arc::clone(self), key.clone());
             Some(async move {
-                match is_brief {
-                    true => set.members[index].get(&key, max_bytes, timeout).await,
-                    false => set.read_copy(index, &key, max_bytes).await,
+                let member = &set.members[index];
+                if is_brief {
+                    member.get(&key, max_bytes, timeout).await
+                } else {
+                    set.read_copy(index, &key, max_bytes).await
                 }
             })
         };

@@ -133,7 +133,13 @@ pub fn validation_error(specs: &[ReplicaSpec], write_quorum: Option<usize>) -> O
     if required_count == 0 {
         return Some("at least one replica must be `required`".into());
     }
-    quorum_error(required_count, write_quorum)
+    // Below a majority, hosts that see different replicas could both win.
+    let min_quorum = majority(required_count);
+    let quorum = write_quorum.filter(|quorum| !(min_quorum..=required_count).contains(quorum))?;
+    Some(format!(
+        "a write quorum of {quorum} is not possible with {required_count} required replicas: \
+         it must be from {min_quorum} to {required_count}"
+    ))
 }
 
 /// Describes the first invalid or duplicate name, duplicate URL or excessive weight, if any.
@@ -155,18 +161,6 @@ pub fn spec_error(specs: &[ReplicaSpec]) -> Option<String> {
         }
     }
     None
-}
-
-/// Why a quorum is invalid, if it is. Below a majority, hosts seeing different replicas could both win.
-fn quorum_error(required_count: usize, write_quorum: Option<usize>) -> Option<String> {
-    let (min_quorum, quorum) = (majority(required_count), write_quorum?);
-    let is_invalid = quorum < min_quorum || quorum > required_count;
-    is_invalid.then(|| {
-        format!(
-            "a write quorum of {quorum} is not possible with {required_count} required replicas: \
-             it must be from {min_quorum} to {required_count}"
-        )
-    })
 }
 
 /// Why `name` cannot be the name of a replica.
