@@ -118,6 +118,7 @@ impl SnapshotStatuses {
         let epoch = &self.visibility().epoch;
         let mut heads = self.inputs.records.heads.clone().unwrap_or_else(|| HeadsList::begin(epoch));
         heads.advance(epoch.floor);
+        heads.record_decisions(&self.visibility().decisions.all);
         let mut ledger = HashSet::new();
         for (entry, status) in self.stored() {
             let is_valid = matches!(status, SnapshotStatus::Visible | SnapshotStatus::Forgotten);

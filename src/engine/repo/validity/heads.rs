@@ -1,6 +1,6 @@
 //! The heads list: the highest sequence number that prunes have seen for each host, and the records that recent prunes
-//! deleted. For a store that returns after years, it also keeps every earlier epoch record's hash and every deleted
-//! snapshot's id. They are in this list because every release copies the entries that it does not know.
+//! deleted. For a store that returns after years, it also keeps every earlier epoch record's hash, every deleted
+//! snapshot's id and every decision's key. They are in this list because every release copies the entries that it does not know.
 //!
 //! After a prune, a snapshot that it deleted looks like one that was lost before it: both are missing and void.
 //! `repo::status` tells them apart by this list. Some writers update only the hosts' entries and copy the others
@@ -9,6 +9,7 @@
 use std::collections::HashMap;
 
 use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::repo::validity::decisions::{self, Decision};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
@@ -20,6 +21,8 @@ const COMPLETE_FROM: &str = "";
 const DELETIONS_FROM: &str = "deletions from";
 /// The entry that holds `settled` of the last prune that listed its deletions.
 const DELETIONS_UNTIL: &str = "deletions until";
+/// The entry that shows that a prune has named the decisions that it knew.
+const DECISIONS_NAMED: &str = "decisions named";
 
 /// Marks the entry of a deleted record. The other bits are `settled` of the prune that deleted it.
 const DELETED_BIT: u64 = 1 << 63;
@@ -137,6 +140,17 @@ impl HeadsList {
 
     pub(in crate::repo) fn has_discarded(&self, id: &SnapshotId) -> bool {
         self.entry(&discarded_name(id)).is_some()
+    }
+
+    /// Records for ever that a prune has known `decisions`, which it may delete.
+    pub(in crate::repo) fn record_decisions(&mut self, decisions: &[Decision]) {
+        self.record_sequence(DECISIONS_NAMED, 0);
+        decisions.iter().for_each(|one| self.record_sequence(&decisions::name_of(&one.name), 0));
+    }
+
+    /// Whether no prune has known the decision at `key`, as far as the list tells.
+    pub(in crate::repo) fn has_missed_decision(&self, key: &str) -> bool {
+        self.entry(DECISIONS_NAMED).is_some() && self.entry(key).is_none()
     }
 
     /// Whether the epoch record with this hash precedes the one that names this list.

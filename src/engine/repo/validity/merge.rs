@@ -14,6 +14,7 @@ use crate::repo::objects::spare;
 use crate::repo::snapshot::{SnapshotError, StoredSnapshot, listing};
 use crate::repo::status::SnapshotStatus;
 use crate::repo::status::records::ValidityRecords;
+use crate::repo::validity::decisions::{Decision, DecisionKind, name_of};
 use crate::repo::validity::epoch::{Epoch, PREFIX};
 use crate::repo::validity::epoch_store::{self, EpochError, NewestEpoch, RECORDS_KEPT};
 use crate::repo::validity::heads::HeadsList;
@@ -56,10 +57,19 @@ impl MergeSide {
     /// an earlier one cannot be told from a snapshot that it has never seen, so that snapshot stays.
     fn has_deleted_since(&self, entry: &StoredSnapshot, other: &Self) -> bool {
         let (visibility, theirs) = (&self.records.visibility, &other.records.visibility);
+        let is_missed_undelete = |one: &Decision| {
+            let has_missed = |heads: &HeadsList| heads.has_missed_decision(&name_of(&one.name));
+            one.kind == DecisionKind::Undo
+                && !one.is_release
+                && one.snapshots.contains(&entry.id)
+                && self.records.heads.as_ref().is_some_and(has_missed)
+        };
         // One that the other side has deleted too, and that counts there, was undeleted.
         self.has_deleted(entry)
             && !visibility.ledger.contains(&entry.id)
             && !other.has_deleted(entry)
+            && (theirs.decisions.is_forgotten(&entry.id)
+                || !theirs.decisions.all.iter().any(is_missed_undelete))
             && !theirs.decisions.protected(visibility.epoch.time).contains_key(&entry.id)
     }
 

@@ -10,6 +10,8 @@ use std::sync::OnceLock;
 use crate::base::ids::ObjectHash;
 use crate::base::limits;
 use crate::repo::config::{ConfigError, KeyGeneration, PublicParams, config_key, generations};
+use crate::repo::layout::DECISIONS_PREFIX;
+use crate::repo::objects::spare;
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
@@ -116,7 +118,18 @@ impl StoreHistory {
             let ledger = epoch_store::read_ledger(&other.client, &other.epoch)?;
             only_here.retain(|key| parse_key(key.as_str()).is_some_and(|(_, id)| !ledger.contains(&id)));
         }
-        other.without_deleted(only_here, &self.client)
+        let undeleted = other.without_deleted(only_here.clone(), &self.client)?;
+        Ok(if undeleted != only_here && self.may_overrule(other)? { only_here } else { undeleted })
+    }
+
+    /// Whether this store has a decision that the last prune of `other` has not known: it may undelete or protect a snapshot.
+    fn may_overrule(&self, other: &Self) -> Result<bool, EpochError> {
+        let Some(heads) = HeadsList::read(&other.client, &other.epoch)? else { return Ok(false) };
+        let list = |store: &Self| store.client.list(DECISIONS_PREFIX).map_err(EpochError::Store);
+        let listings = [list(self)?, list(other)?];
+        let [own, theirs] =
+            listings.each_ref().map(|all| spare::logical_keys(all.iter().map(|meta| meta.key.as_str())));
+        Ok(own.difference(&theirs).any(|key| heads.has_missed_decision(key)))
     }
 
     /// The snapshots among `keys`, which `holder` has, that no prune of this history has deleted on purpose.

@@ -4,7 +4,7 @@
 //! After each step, every store alone shows only whole snapshots, and none that counted somewhere has been lost. In the end
 //! each store has them all, shows none that was forgotten, and passes its check.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
@@ -23,7 +23,9 @@ use crate::maintain::replicas::reconcile::{ReconcileContext, reconcile};
 use crate::repo::open::Repository;
 use crate::repo::open::stores::exclude_unusable_replicas;
 use crate::repo::snapshot::listing;
+use crate::repo::validity::decisions::{DecisionKind, Decisions, name_of, write_decision};
 use crate::store::client::Client;
+use crate::store::contract::key;
 use crate::store::memory::MemoryStore;
 use crate::store::replicas::spec::{ReplicaRole, ReplicaSetOptions, ReplicaSpec};
 use crate::store::replicas::{OpenedReplica, ReplicatedStore};
@@ -46,6 +48,8 @@ enum Step {
     /// The machine is lost with its first store, and a new one fills that from this disk.
     Disaster(usize),
     TakeImage,
+    /// Forgets a snapshot, takes the image, and undeletes it.
+    Undelete(usize),
     /// The first store goes back to the image.
     RollBack,
 }
@@ -60,6 +64,8 @@ struct Site {
     /// For each store, the snapshots that it knows to be forgotten.
     forgotten: [Ids; 3],
     image: (MemoryStore, Ids),
+    /// The snapshots that were undeleted, each with the key of that decision.
+    undeleted: BTreeMap<SnapshotId, String>,
 }
 
 fn fill(target: &MemoryStore, source: &MemoryStore) {
@@ -76,8 +82,16 @@ impl Site {
         let repack = repacks.then_some(RepackLimits { max_unused_percent: 0.0, max_bytes: None });
         let world = World { demands_all: true, announces: true, repack, ..World::on(3) };
         let (forgotten, image) = (Default::default(), (MemoryStore::timed(), Ids::new()));
-        let mut site =
-            Self { world, has_rule, disk: None, machine_count: 0, content_count: 0, forgotten, image };
+        let mut site = Self {
+            world,
+            has_rule,
+            disk: None,
+            machine_count: 0,
+            content_count: 0,
+            forgotten,
+            image,
+            undeleted: BTreeMap::new(),
+        };
         for step in [Step::Swap(Some(1)), Step::Backup, Step::Swap(Some(2)), Step::Backup, Step::TakeImage] {
             site.take(step).unwrap();
         }
@@ -164,13 +178,24 @@ impl Site {
                 self.world.back_up(&repository, &contents).map_err(|error| format!("outage: {error:?}"))?;
             }
             Step::Outage => {}
-            Step::Forget(at) => {
-                let shown = Vec::from_iter(self.shown(0)?);
-                if shown.len() > 1 {
-                    let (repository, id) = (self.connect(&self.machine(), &first), shown[at % shown.len()]);
-                    catch_up::prepare_for_deletion(repository.client(), interrupt);
-                    self.world.forget(&repository, id).map_err(|error| format!("forget: {error:?}"))?;
+            Step::Forget(at) | Step::Undelete(at) => {
+                let mut shown = Vec::from_iter(self.shown(0)?);
+                shown.retain(|id| !self.undeleted.contains_key(id));
+                if shown.len() < 2 {
+                    return Ok(());
+                }
+                let (repository, id) = (self.connect(&self.machine(), &first), shown[at % shown.len()]);
+                catch_up::prepare_for_deletion(repository.client(), interrupt);
+                self.world.forget(&repository, id).map_err(|error| format!("forget: {error:?}"))?;
+                if matches!(step, Step::Forget(_)) {
                     self.forgotten[0].insert(id);
+                } else {
+                    self.take(Step::TakeImage)?;
+                    let (client, keyring) = (repository.client(), self.world.keyring());
+                    let undo = Decisions::read(client, keyring).unwrap().undo(DecisionKind::Forget, &[id]);
+                    let written = write_decision(client, keyring, undo, self.world.clock.now()).unwrap();
+                    catch_up::flush_queues(client, interrupt);
+                    self.undeleted.insert(id, name_of(&written.name));
                 }
             }
             Step::Prune => {
@@ -212,18 +237,26 @@ impl Site {
         }
     }
 
-    /// The snapshots that some store shows, and that nobody has forgotten.
+    /// The snapshots that some store shows, and that nobody has forgotten, or whose undeletion that store knows.
     fn owed(&self) -> Result<Ids, String> {
-        let shown = (0..3).map(|at| self.shown(at)).collect::<Result<Vec<_>, _>>()?;
-        Ok(shown.into_iter().flatten().filter(|id| !self.world.known().unwanted.contains(id)).collect())
+        let mut owed = Ids::new();
+        for at in 0..3 {
+            let has = |name: &String| self.world.stores[at].blocking_get(&key(name), u64::MAX).is_ok();
+            let shown = self.shown(at)?.into_iter();
+            owed.extend(shown.filter(|id| {
+                !self.world.known().unwanted.contains(id) || self.undeleted.get(id).is_some_and(has)
+            }));
+        }
+        Ok(owed)
     }
 
     fn take_and_judge(&mut self, step: Step) -> Result<(), String> {
         let before = self.owed()?;
         self.take(step)?;
         let (after, is_destructive) = (self.owed()?, matches!(step, Step::Disaster(_) | Step::RollBack));
-        let lost =
-            before.difference(&after).find(|id| !is_destructive && !self.world.known().unwanted.contains(id));
+        let is_wanted =
+            |id: &&SnapshotId| self.undeleted.contains_key(id) || !self.world.known().unwanted.contains(id);
+        let lost = before.difference(&after).filter(|_| !is_destructive).find(is_wanted);
         lost.map_or(Ok(()), |id| Err(format!("{step:?} has lost {id}")))
     }
 
@@ -239,11 +272,12 @@ impl Site {
         }
         for at in 0..3 {
             let shown = self.shown(at)?;
-            if !owed.is_subset(&shown) || !shown.is_disjoint(&self.forgotten[0]) {
+            let forgotten = &self.forgotten[0] - &self.undeleted.keys().copied().collect();
+            if !owed.is_subset(&shown) || !shown.is_disjoint(&forgotten) {
                 return Err(format!(
                     "store {at} lacks {:?}, and shows {:?}",
                     &owed - &shown,
-                    &shown & &self.forgotten[0]
+                    &shown & &forgotten
                 ));
             }
             let alone =
@@ -282,7 +316,8 @@ fn play(seed: u64, has_rule: bool) -> Result<(), String> {
         (9..13, _) => Step::Prune,
         (13..17, at) => Step::Swap(DISKS.get(at as usize % 3).copied()),
         (17, at) => Step::Disaster(DISKS[at as usize % 2]),
-        (18, _) => Step::TakeImage,
+        (18, 0..6) => Step::TakeImage,
+        (18, at) => Step::Undelete(at as usize),
         _ => Step::RollBack,
     };
     let steps = Vec::from_iter((0..14).map(step));
@@ -300,6 +335,17 @@ fn stores_with_different_histories_lose_no_snapshot_and_raise_no_false_alarm() {
         (number_from("LIFEBOAT_TEST_SEED", 1) << 20, number_from("LIFEBOAT_TEST_STORE_HISTORIES", 8));
     let wrong = Vec::from_iter((first..first + count).filter_map(|seed| play(seed, true).err()).take(10));
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+}
+
+#[test]
+fn an_undeletion_that_only_a_disk_knows_outranks_the_prune_that_has_missed_it() {
+    use Step::{Backup, Prune, RollBack, Swap, Undelete};
+    let mut site = Site::new(true, false);
+    for step in [Undelete(0), Swap(None), RollBack, Prune, Prune, Swap(Some(2)), Backup] {
+        site.take_and_judge(step).unwrap();
+    }
+    assert!(site.undeleted.len() == 1 && site.undeleted.keys().all(|id| site.shown(0).unwrap().contains(id)));
+    site.settle().unwrap();
 }
 
 #[test]
