@@ -120,7 +120,7 @@ impl ReplicaSet {
     pub(super) async fn get_winner(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
         let voters: Vec<&Arc<Replica>> = self.required_members().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
-        let (mut missing_count, mut failures) = (0, Vec::new());
+        let (mut lacking, mut failures) = (Vec::new(), Vec::new());
         // Replicas with an open breaker are asked only if the others are too few.
         let mut selected: Vec<bool> = voters.iter().map(|voter| voter.is_participating()).collect();
         if selected.iter().filter(|selected| **selected).count() < self.majority() {
@@ -135,7 +135,7 @@ impl ReplicaSet {
             let Ok((index, response)) = joined else { continue };
             match response {
                 Ok(Some(body)) => votes[index] = Some(body),
-                Ok(None) => missing_count += 1,
+                Ok(None) => lacking.push(voters[index]),
                 Err(error) => failures.push(error),
             }
             if let Some(body) = winning_body(&votes) {
@@ -145,7 +145,7 @@ impl ReplicaSet {
             }
         }
         if let Some(body) = votes.iter().flatten().next() {
-            if votes.iter().flatten().count() + missing_count < votes.len() {
+            if votes.iter().flatten().count() + lacking.len() < votes.len() {
                 self.mark_incomplete();
             }
             lock(&self.undecided_keys).insert(key.clone());
@@ -154,8 +154,7 @@ impl ReplicaSet {
         for mirror in self.members.iter().filter(|member| !member.is_required()) {
             match read_vote(mirror, key, max_bytes).await {
                 Ok(Some(body)) => {
-                    self.required_members()
-                        .for_each(|member| self.record_missed(member, key, MissedOperation::Put));
+                    lacking.iter().for_each(|voter| self.record_missed(voter, key, MissedOperation::Put));
                     return Ok(body);
                 }
                 Ok(None) => {}
@@ -165,7 +164,7 @@ impl ReplicaSet {
         failures.sort_by_key(|error| !matches!(error, StoreError::TooLarge { .. }));
         match failures.into_iter().next() {
             Some(error @ StoreError::TooLarge { .. }) => Err(error),
-            Some(error) if missing_count < self.read_quorum() => Err(error),
+            Some(error) if lacking.len() < self.read_quorum() => Err(error),
             _ => Err(self.not_found(key)),
         }
     }
