@@ -144,6 +144,62 @@ fn a_virtual_machine_that_is_rolled_back_gets_its_later_snapshots_from_the_mirro
 }
 
 #[test]
+fn a_snapshot_that_was_undeleted_before_a_rollback_survives_the_prune_that_has_missed_that() {
+    let site = with_two_disks();
+    let listed: serde_json::Value = serde_json::from_str(&site.ends(0, "snapshots --json").stdout).unwrap();
+    let monday = listed["snapshots"].as_array().unwrap().iter().nth_back(1).unwrap()["id"].as_str().unwrap();
+    site.ends(0, &format!("forget {monday}"));
+    site.copy("repo", "repo-image");
+    site.copy(".local", "state-image");
+    site.ends(0, &format!("undelete {monday}"));
+    site.rename("mirror", "drawer");
+    for (live, image) in [("repo", "repo-image"), (".local", "state-image")] {
+        fs::remove_dir_all(site.0.path(live)).unwrap();
+        site.rename(image, live);
+    }
+    site.ends(6, "prune");
+    site.rename("drawer", "mirror");
+    site.back_up(0, "wednesday");
+    site.ends(0, "prune");
+    for store in ["repo", "mirror"] {
+        assert_eq!(site.days_alone(store), "data monday tuesday wednesday");
+    }
+}
+
+#[test]
+fn status_names_a_mirror_with_another_history_before_any_backup_has_met_it() {
+    let site = with_two_disks();
+    site.copy("repo", "repo-image");
+    site.copy(".local", "state-image");
+    site.back_up(0, "wednesday");
+    site.ends(0, "prune");
+    for (live, image) in [("repo", "repo-image"), (".local", "state-image")] {
+        fs::remove_dir_all(site.0.path(live)).unwrap();
+        site.rename(image, live);
+    }
+    let said = site.0.run(&["status", "--refresh"]).stdout;
+    assert!(said.contains("1 of 2") && !said.contains("All objectives are met"), "{said}");
+}
+
+#[test]
+fn a_restore_during_an_outage_leaves_nothing_queued_for_the_first_store() {
+    let site = with_two_disks();
+    site.ends(0, "prune");
+    site.rename("repo", "away");
+    site.ends(0, "restore latest:@/data --target restored");
+    site.rename("away", "repo");
+    site.ends(0, "replica status");
+}
+
+#[test]
+fn a_kit_that_is_opened_without_the_mirror_advises_commands_that_read_it() {
+    let site = with_two_disks();
+    site.rename("mirror", "drawer");
+    let run = site.start_from_kit();
+    assert!(format!("{}{}", run.stdout, run.stderr).contains("--repo main"), "{run:?}");
+}
+
+#[test]
 fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind() {
     let site = with_two_disks();
     let (writer, host) = (Identity::generate(), engine::sys::process::host_name());

@@ -40,7 +40,7 @@ pub struct RepositoryView {
     pub manual: Vec<SnapshotSeries>,
     #[serde(default)]
     pub members: Vec<HostInfo>,
-    /// The required replicas that lacked this machine's newest snapshot.
+    /// The required replicas that lacked this machine's newest snapshot, and the replicas with another history.
     #[serde(default)]
     pub stale_replicas: Vec<String>,
     /// True if data that `rewrite` has removed was still stored.

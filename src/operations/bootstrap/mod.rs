@@ -135,7 +135,7 @@ pub fn restore_configuration(
 }
 
 /// The configured name of the repository that was opened at `url`, if another of its replicas has snapshots that this
-/// one lacks. The name opens all replicas, and the address only one.
+/// one lacks, or may turn up with some. The name opens all replicas, and the address only one.
 fn name_if_behind<'a>(
     (url, opened): (&str, &Repository),
     settings: &'a Settings,
@@ -161,8 +161,12 @@ fn name_if_behind<'a>(
         })
     };
     let urls = configured.replica.iter().map(|replica| &replica.url).chain([&configured.url]);
-    let mut others = urls.filter(|other| !location::is_same(other, url)).filter_map(list_or_warn);
-    others.any(|theirs| !theirs.is_subset(&own)).then_some(name)
+    let others = Vec::from_iter(urls.filter(|other| !location::is_same(other, url)).map(list_or_warn));
+    let is_first = location::is_same(&configured.url, url);
+    others
+        .iter()
+        .any(|theirs| theirs.as_ref().map_or(is_first, |theirs| !theirs.is_subset(&own)))
+        .then_some(name)
 }
 
 /// Opens the repository and returns it with its URL.

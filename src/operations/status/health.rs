@@ -477,6 +477,8 @@ pub fn update_view(
     repaired.merge(&repair_log::pending_repairs(context, &url));
     repair_log::save(context, title, &url, repaired)?;
     view.stale_replicas = freshness::stale_replicas(repository);
+    let diverged = repository.client().replica_members().iter().filter(|one| one.diverged().is_some());
+    view.stale_replicas.extend(diverged.map(|one| one.spec.name.clone()));
     view.source = Some(ViewSource { id: repository.id(), url });
     view.save(&state)?;
     rotation::update_disk(context, (repository.client(), repository.config()), |disk| {
