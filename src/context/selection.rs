@@ -261,10 +261,11 @@ fn why_behind(repository: &Repository, chosen: &Snapshot) -> Option<String> {
             ));
         }
     }
-    if freshness::has_head(repository, &chosen.host) {
-        return None;
-    }
-    let HostMove { to, is_pending, time } = moves::after(repository, chosen)?;
+    let HostMove { to, is_pending, time } = if freshness::has_head(repository, &chosen.host) {
+        moves::missed(repository, &chosen.host, &repository.client().location())?
+    } else {
+        moves::last(repository, &chosen.host)?
+    };
     if is_pending {
         let (time, host) = (format::timestamp(time), &chosen.host);
         return Some(format!(

@@ -6,6 +6,7 @@ use engine::crypto::x25519::Identity;
 
 use crate::cold_storage::fake::{Conditions, Fake};
 use crate::site::{CONFIG, Site};
+use crate::world::files_below;
 
 const OTHER: &str = "--config other.toml --state-dir other";
 
@@ -103,4 +104,31 @@ fn a_new_first_store_is_filled_from_a_mirror_with_a_gap_once_the_loss_is_accepte
     site.change(3, "--move-to repo --accept-loss");
     site.ends(0, "check --read-data");
     assert_eq!(site.ends(0, "cat latest~1:@/data/file.txt").stdout, "outage");
+}
+
+#[test]
+fn a_machine_that_has_missed_its_move_follows_it_or_stays_by_consent() {
+    for (mirror, choice, store) in [
+        ("", "--move-to new", "new"),
+        ("--mirror mirror", "--move-to new", "new"),
+        ("", "--accept-loss", "repo"),
+    ] {
+        let site = Site::set_up(mirror);
+        site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
+        let config = site.read(CONFIG);
+        site.copy(".local", "state-image");
+        site.change(0, "--move-to new");
+        fs::remove_dir_all(site.0.path(".local")).unwrap();
+        site.rename("state-image", ".local");
+        site.write(CONFIG, &config);
+        assert!(site.ends(6, "cat latest:@/data/file.txt").stderr.contains("moved its backups"));
+        for _ in 0..2 {
+            assert!(site.ends(13, "backup files").stderr.contains("setup --move-to"));
+            site.0.run(&["status", "--refresh"]);
+        }
+        site.change(0, choice);
+        let count = files_below(&site.0.path(store).join("snapshots")).len();
+        site.ends(0, "backup files");
+        assert!(files_below(&site.0.path(store).join("snapshots")).len() > count);
+    }
 }

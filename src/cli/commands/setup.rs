@@ -187,7 +187,7 @@ pub struct ChangeArgs {
     #[arg(long, value_name = "ADDRESS")]
     pub move_to: Option<String>,
 
-    /// Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move
+    /// Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move, or stay in a store that this host has left
     #[arg(long)]
     pub accept_loss: bool,
 

@@ -11,6 +11,7 @@ pub mod databases;
 mod dumps;
 pub(crate) mod error;
 mod hooks;
+pub(crate) mod moved;
 mod pause;
 mod post_backup;
 pub mod project;

@@ -39,7 +39,7 @@ use crate::backup::error::JobError;
 use crate::backup::post_backup::{self, JobOutcome};
 use crate::backup::request::BackupRequest;
 use crate::backup::spec::{BackupSpec, JobDestination};
-use crate::backup::{binlog, covered, databases, project, quiesce, task};
+use crate::backup::{binlog, covered, databases, moved, project, quiesce, task};
 use crate::inventory;
 use crate::kit::passphrase_files;
 use crate::status::host_report::RepositoryAccess;
@@ -117,6 +117,9 @@ impl<'a> JobRun<'a> {
         let mut backup_spec = self.build_spec()?;
         let mut initial_sources = Some(self.resolve(&backup_spec)?);
         let destination = self.destination()?;
+        if self.job.is_some() && !self.is_other_repository {
+            moved::ensure_not_left(&destination.repository, &backup_spec.options.host, &self.choice()?.url)?;
+        }
         let client = destination.repository.client();
         let disks = rotation::load(self.context, &client.location());
         let others = disks.disconnected().filter(|_| client.store().replicas().is_none());

@@ -388,7 +388,7 @@ fn read_sample_files(records_damage: bool, context: &Context) -> Result<KitTestR
     let repository = session.browse_context()?.repository.repository();
     let newest_of_host = BTreeMap::from_iter(newest.iter().map(|snapshot| (&snapshot.host, snapshot)));
     for (host, snapshot) in newest_of_host {
-        let moved = moves::after(repository, snapshot).filter(|moved| !moved.is_pending);
+        let moved = moves::last(repository, &snapshot.host).filter(|moved| !moved.is_pending);
         document.problems.extend(
             moved.map(|moved| format!("{host} has moved its backups to {}; use a newer kit", moved.to)),
         );

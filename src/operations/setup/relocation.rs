@@ -26,7 +26,7 @@ use engine::maintain::replicas::error::ReconcileError;
 use engine::maintain::replicas::transfer::{ExistingObjects, TransferStats, transfer};
 use engine::repo::config::Config;
 use engine::repo::config::detect::StoreContents;
-use engine::repo::hosts::moves::{self, HostMove};
+use engine::repo::hosts::moves;
 use engine::repo::keys::slots::removal;
 use engine::repo::open::pin::LocationPin;
 use engine::repo::open::stores::ExpectedContents;
@@ -56,6 +56,7 @@ use crate::setup::waiting_hosts;
 const MARKER_FILE: &str = "moving-to";
 /// Follows the target in that file if the copy there has failed its check.
 const DAMAGED_SUFFIX: &str = "\ndamaged";
+const NOT_SWITCHED: &str = "the configuration still names the old store";
 const MARKER_MAX_BYTES: u64 = 64 << 10;
 
 /// Moves the repository `name` to `url`; `switch` changes the configuration. With `accepts_loss`, the stores that can be
@@ -151,12 +152,8 @@ fn record_waiting_hosts(
 ) -> Result<Vec<String>, Failure> {
     let hosts = waiting_hosts::record((old_url, source.client()), (target, &snapshots.snapshots), context)?;
     for host in &hosts {
-        let to = location::without_options(old_url).to_owned();
-        let stay = HostMove { to, is_pending: true, time: context.clock.now() };
-        warnings::record(
-            moves::record(target, source.keyring(), host, stay),
-            "a restore will not say that a host is still on the old store",
-        );
+        let recorded = moves::record((target, source.keyring()), (host, old_url), true, context.clock.now());
+        warnings::record(recorded, "a restore will not say that a host is still on the old store");
     }
     Ok(Vec::from_iter(hosts))
 }
@@ -170,12 +167,7 @@ fn announce(
 ) -> Result<(), Failure> {
     let store = opening::single_store(context, &replicas::with_short_timeout(old), &old.url)?;
     for host in own_hosts(context)?.iter().filter(|host| freshness::has_head(source, host)) {
-        let moved = HostMove {
-            to: location::without_options(url).to_owned(),
-            is_pending: false,
-            time: context.clock.now(),
-        };
-        moves::record(&store, source.keyring(), host, moved)
+        moves::record((&store, source.keyring()), (host, url), false, context.clock.now())
             .map_err(|error| Failure::from_error(error.kind(), &error))?;
     }
     Ok(())
@@ -263,12 +255,8 @@ fn source_gaps(
         format!("{} could not be read, so keep it if it still exists", location::without_options(&one.url))
     }));
     for status in rotation::rotations(context, choice).iter().filter(|at| at.replica.is_none()) {
-        gaps.extend(
-            status
-                .rotation
-                .disconnected()
-                .map(|disk| format!("{} has backups of its own, so keep it", disk.name)),
-        );
+        let disks = status.rotation.disconnected();
+        gaps.extend(disks.map(|disk| format!("{} has backups of its own, so keep it", disk.name)));
     }
     Ok(gaps)
 }
@@ -363,9 +351,7 @@ fn copy(
             }
         }
     }
-    let stats = result.map_err(|error| {
-        Failure::from_error(error.kind(), &error).hint("the configuration still names the old store")
-    })?;
+    let stats = result.map_err(|error| Failure::from_error(error.kind(), &error).hint(NOT_SWITCHED))?;
     if stats.copied_objects > 0 {
         let count = format::pluralize(stats.copied_objects, "object", "objects");
         context.output.note(&format!("copied {count} ({})", format::size(stats.copied_bytes)));
@@ -427,14 +413,8 @@ fn prove(
         } else {
             "snapshots are missing: connect the store or disk that has them; if that is lost for good, add --accept-loss"
         };
-        return Err(Failure::new(
-            kind,
-            format!(
-                "the copy at {} has not passed its check; the configuration still names the old store",
-                target.url
-            ),
-        )
-        .hint(hint));
+        let text = format!("the copy at {} has not passed its check; {NOT_SWITCHED}", target.url);
+        return Err(Failure::new(kind, text).hint(hint));
     }
     Ok(Some(SnapshotList::read(copy.client(), copy.keyring())?))
 }
@@ -468,7 +448,7 @@ fn ensure_shows_all(source: &Repository, (target, found): (&Client, &SnapshotLis
     let Some(missing) = expected.iter().rfind(|one| !known.contains(&one.id)) else { return Ok(()) };
     let (id, time) = (missing.id.short(), format::timestamp(missing.time));
     Err(Failure::new(ErrorKind::Failed, format!("the new store does not show snapshot {id} of {time}"))
-        .hint("the configuration still names the old store; run this again"))
+        .hint(format!("{NOT_SWITCHED}; run this again")))
 }
 
 /// Waits for the running backups into `repository`, and keeps others from starting.

@@ -14,6 +14,7 @@ use context::{opening, selection};
 use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::maintain::replicas::catch_up;
+use engine::repo::hosts::moves;
 use engine::repo::hosts::notes::{self, HostNoteBody, JobReport, RunProblem};
 use engine::repo::open::Repository;
 use engine::repo::open::stores::ExpectedContents;
@@ -189,6 +190,10 @@ fn write_report(
     host_rename::retire_former_name(context, repository, host, &job_reports)?;
     let listed = notes::list(client, Some(host))?;
     if job_reports == previous_report.jobs && listed.iter().any(|key| key.as_str() == previous_report.key) {
+        return Ok(());
+    }
+    // A later note would hide that the host has left this store.
+    if moves::missed(repository, host, &client.location()).is_some() {
         return Ok(());
     }
     let key = notes::write(

@@ -71,8 +71,14 @@ pub fn stale_replicas(repository: &Repository) -> Vec<String> {
 
 /// Whether this machine has made a snapshot of `host`, and so can tell whether a store lacks it.
 pub fn has_head(repository: &Repository, host: &str) -> bool {
+    last_backup(repository, host).is_some()
+}
+
+/// This machine's newest snapshot of `host`, and when it has finished if that is recorded.
+pub(crate) fn last_backup(repository: &Repository, host: &str) -> Option<Option<Timestamp>> {
     let (acknowledged, unacknowledged) = newest_heads(repository);
-    acknowledged.iter().chain(&unacknowledged).any(|(own, _)| *own == host_for_key(host))
+    let own = acknowledged.into_iter().chain(unacknowledged).filter(|(own, _)| *own == host_for_key(host));
+    own.map(|(_, head)| head.finished).max()
 }
 
 /// What this machine has recorded at each location of the repository.

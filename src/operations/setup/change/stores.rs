@@ -20,6 +20,7 @@ use engine::sys::mounts::MountTable;
 use engine::text::escape;
 use toml_edit::{InlineTable, Item};
 
+use crate::backup::moved;
 use crate::setup::change::ChangePlanner;
 use crate::setup::document::ConfigDocument;
 use crate::setup::invoke::run_self;
@@ -161,6 +162,7 @@ impl<'a> ChangePlanner<'a> {
             if waiting_hosts::give_up(&choice, self.context)? {
                 self.context.output.note("`prune` no longer waits for other hosts to move");
             }
+            moved::stay(&choice, self.context)?;
         }
         if request.mirror.is_empty()
             && request.remove_mirror.is_empty()
