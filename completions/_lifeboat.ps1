@@ -168,7 +168,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-y', '-y', [CompletionResultType]::ParameterName, 'Ask no questions, and proceed')
             [CompletionResult]::new('--yes', '--yes', [CompletionResultType]::ParameterName, 'Ask no questions, and proceed')
             [CompletionResult]::new('--remove-schedule', '--remove-schedule', [CompletionResultType]::ParameterName, 'Stop backing up automatically')
-            [CompletionResult]::new('--accept-loss', '--accept-loss', [CompletionResultType]::ParameterName, 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move')
+            [CompletionResult]::new('--accept-loss', '--accept-loss', [CompletionResultType]::ParameterName, 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move, or stay in a store that this host has left')
             [CompletionResult]::new('--key-inside', '--key-inside', [CompletionResultType]::ParameterName, 'Store a new key in the archive: anyone who has the archive can read every backup')
             [CompletionResult]::new('--new-passphrase', '--new-passphrase', [CompletionResultType]::ParameterName, 'Prompt for the new passphrase on the terminal')
             [CompletionResult]::new('--exclude-caches', '--exclude-caches', [CompletionResultType]::ParameterName, 'Exclude the contents of directories marked with CACHEDIR.TAG')

@@ -164,7 +164,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -y 'Ask no questions, and proceed'
             cand --yes 'Ask no questions, and proceed'
             cand --remove-schedule 'Stop backing up automatically'
-            cand --accept-loss 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move'
+            cand --accept-loss 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move, or stay in a store that this host has left'
             cand --key-inside 'Store a new key in the archive: anyone who has the archive can read every backup'
             cand --new-passphrase 'Prompt for the new passphrase on the terminal'
             cand --exclude-caches 'Exclude the contents of directories marked with CACHEDIR.TAG'

@@ -168,7 +168,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l no-kit -d 'D
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l seal-secrets -d 'Seal the secrets of channels and runbooks into the kit, so that a new machine can notify people'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s y -l yes -d 'Ask no questions, and proceed'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l remove-schedule -d 'Stop backing up automatically'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l accept-loss -d 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l accept-loss -d 'Move, or remove a mirror, although snapshots are left behind; alone, stop waiting for other hosts to move, or stay in a store that this host has left'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l key-inside -d 'Store a new key in the archive: anyone who has the archive can read every backup'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l new-passphrase -d 'Prompt for the new passphrase on the terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l exclude-caches -d 'Exclude the contents of directories marked with CACHEDIR.TAG'
