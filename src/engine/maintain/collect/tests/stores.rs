@@ -4,6 +4,7 @@
 //! After each step, every store alone shows only whole snapshots, and none that counted somewhere has been lost. In the end
 //! each store has them all, shows none that was forgotten, and passes its check.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -29,7 +30,7 @@ use crate::store::contract::key;
 use crate::store::memory::MemoryStore;
 use crate::store::replicas::spec::{ReplicaRole, ReplicaSetOptions, ReplicaSpec};
 use crate::store::replicas::{OpenedReplica, ReplicatedStore};
-use crate::store::{BlockingStore as _, Store};
+use crate::store::{BlockingStore as _, ObjectMeta, Store};
 
 type Ids = BTreeSet<SnapshotId>;
 const DISKS: [usize; 2] = [1, 2];
@@ -66,6 +67,8 @@ struct Site {
     image: (MemoryStore, Ids),
     /// The snapshots that were undeleted, each with the key of that decision.
     undeleted: BTreeMap<SnapshotId, String>,
+    /// Reading a store takes longer than most steps, so that is repeated only if its objects have changed.
+    last_shown: [RefCell<(Vec<ObjectMeta>, Ids)>; 3],
 }
 
 fn fill(target: &MemoryStore, source: &MemoryStore) {
@@ -91,6 +94,7 @@ impl Site {
             forgotten,
             image,
             undeleted: BTreeMap::new(),
+            last_shown: Default::default(),
         };
         for step in [Step::Swap(Some(1)), Step::Backup, Step::Swap(Some(2)), Step::Backup, Step::TakeImage] {
             site.take(step).unwrap();
@@ -224,6 +228,15 @@ impl Site {
 
     /// The snapshots that the store `at` alone shows.
     fn shown(&self, at: usize) -> Result<Ids, String> {
+        let (objects, mut last) =
+            (self.world.stores[at].blocking_list("").unwrap(), self.last_shown[at].borrow_mut());
+        if objects != last.0 {
+            *last = (objects, self.read_shown(at)?);
+        }
+        Ok(last.1.clone())
+    }
+
+    fn read_shown(&self, at: usize) -> Result<Ids, String> {
         let client = Client::new(Arc::new(self.store(at))).unwrap();
         let listed =
             listing::list(&client, self.world.keyring()).map_err(|error| format!("store {at}: {error:?}"))?;
