@@ -14,7 +14,7 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
-use crate::store::replicas::list::Holders;
+use crate::store::replicas::list::{Holders, most_common};
 use crate::store::replicas::replica::{ListResult, Replica};
 
 /// A replica holds a repository only if it has this object.
@@ -277,11 +277,4 @@ impl ReplicaSet {
             diff.different.dedup();
         }
     }
-}
-
-/// The most frequent value; in a tie, the largest.
-pub(super) fn most_common<T: Ord + Copy>(values: impl Iterator<Item = T>) -> Option<T> {
-    let mut counts: BTreeMap<T, usize> = BTreeMap::new();
-    values.for_each(|value| *counts.entry(value).or_default() += 1);
-    counts.into_iter().max_by_key(|(value, count)| (*count, *value)).map(|(value, _)| value)
 }

@@ -11,7 +11,6 @@ use crate::store::error::StoreError;
 use crate::store::key::{ObjectKey, check_prefix};
 use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
-use crate::store::replicas::compare::most_common;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::replica::{ListResult, Replica};
 
@@ -173,4 +172,11 @@ impl ReplicaSet {
         }
         union
     }
+}
+
+/// The most frequent value; in a tie, the largest.
+pub(super) fn most_common<T: Ord + Copy>(values: impl Iterator<Item = T>) -> Option<T> {
+    let mut counts: BTreeMap<T, usize> = BTreeMap::new();
+    values.for_each(|value| *counts.entry(value).or_default() += 1);
+    counts.into_iter().max_by_key(|(value, count)| (*count, *value)).map(|(value, _)| value)
 }
