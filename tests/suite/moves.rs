@@ -123,8 +123,8 @@ fn a_machine_that_has_missed_its_move_follows_it_or_stays_by_consent() {
         site.write(CONFIG, &config);
         assert!(site.ends(6, "cat latest:@/data/file.txt").stderr.contains("moved its backups"));
         for _ in 0..2 {
-            assert!(site.ends(13, "backup files").stderr.contains("setup --move-to"));
-            site.0.run(&["status", "--refresh"]);
+            assert!(site.ends(1, "backup files").stderr.contains("setup --move-to"));
+            assert!(!site.0.run(&["status", "--refresh"]).stdout.contains("All objectives are met"));
         }
         site.change(0, choice);
         let count = files_below(&site.0.path(store).join("snapshots")).len();

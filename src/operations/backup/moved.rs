@@ -14,7 +14,7 @@ pub(super) fn ensure_not_left(repository: &Repository, host: &str, url: &str) ->
     let Some(moved) = moves::missed(repository, host, url) else { return Ok(()) };
     let (time, to) = (format::timestamp(moved.time), escape::shell(&moved.to));
     let text = format!("on {time}, {host} moved its backups from this store to {to}; nothing was backed up");
-    Err(Failure::new(ErrorKind::Waiting, text).hint(format!(
+    Err(Failure::new(ErrorKind::Failed, text).hint(format!(
         "follow with `lifeboat setup --move-to {to}`; if that store is lost, stay with `lifeboat setup --accept-loss`"
     )))
 }
