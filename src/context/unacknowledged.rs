@@ -52,3 +52,9 @@ pub fn settle(
     }
     absent
 }
+
+/// Names the snapshots that only the replica `name` has, on any of its disks.
+pub fn on_replica(context: &Context, choice: &RepositoryChoice, name: &str) -> Option<String> {
+    let mut statuses = rotation::rotations(context, choice).into_iter();
+    statuses.find(|at| at.replica.as_deref() == Some(name))?.describe_unacknowledged(|_| true)
+}

@@ -224,6 +224,12 @@ fn remove(name: &str, choice: &RepositoryChoice, context: &Context) -> Result<()
             Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` lists the disks")
         );
     };
+    let id = status.rotation.find_by_name(name).map(|disk| disk.id);
+    if let Some(text) = status.describe_unacknowledged(|disk| disk == id) {
+        context.output.warning(&escape::text(&format!(
+            "{text}; if that disk still works, connect it before you erase it"
+        )));
+    }
     rotation::update(context, &status.location, |all| {
         all.disks.iter_mut().filter(|disk| disk.name == name).for_each(|disk| disk.is_removed = true);
     });

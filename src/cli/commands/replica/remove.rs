@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
-use context::{opening, replicas};
+use context::{opening, replicas, unacknowledged};
 use engine::base::error_kind::ErrorKind;
 use engine::repo::status::permit::{PrunePermit, ReplicaPurgePermit};
 use engine::store::client::Client;
@@ -19,7 +19,7 @@ use crate::cli::commands::replica::{ReplicaRemoveArgs, status};
 
 pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let (client, _) = opening::store_and_config(context, &choice)?;
+    let (client, config) = opening::store_and_config(context, &choice)?;
     let members = replicas::replica_set(&client)?.members();
     let index = members
         .iter()
@@ -46,6 +46,14 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
     let mut only_here = redundant.as_ref().err().cloned().unwrap_or_default();
     // A writer's key can tell that a prune has deleted these, but may not delete them.
     only_here.retain(|key| args.delete_objects || permit.is_some() || !comparison.optional.contains(key));
+    config.iter().for_each(|config| drop(unacknowledged::settle(context, &choice, (&client, config))));
+    if let Some(text) = unacknowledged::on_replica(context, &choice, &args.name)
+        && only_here.is_empty()
+    {
+        return Err(
+            Failure::new(ErrorKind::Failed, text).hint("connect that disk, and run `lifeboat replica sync`")
+        );
+    }
     let mut deleted = 0;
     if args.delete_objects {
         if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {

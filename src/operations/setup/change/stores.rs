@@ -317,12 +317,8 @@ impl<'a> ChangePlanner<'a> {
         if let Ok((client, Ok(config))) = opening::store_and_config(self.context, &choice) {
             unacknowledged::settle(self.context, &choice, (&client, &config));
         }
-        let status = rotation::rotations(self.context, &choice)
-            .into_iter()
-            .find(|at| at.replica.as_ref() == Some(&mirror.name));
-        if let Some(text) =
-            status.and_then(|at| at.describe_unacknowledged(|_| true)).filter(|_| !self.request.accept_loss)
-        {
+        let unsynced = unacknowledged::on_replica(self.context, &choice, &mirror.name);
+        if let Some(text) = unsynced.filter(|_| !self.request.accept_loss) {
             return Err(Failure::usage(text).hint(
                 "connect it, and run `lifeboat replica sync`; if it is lost for good, add --accept-loss",
             ));
