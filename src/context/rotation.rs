@@ -211,8 +211,7 @@ pub fn record_incomplete(
     is_complete: impl Fn(&str) -> Option<bool>,
 ) {
     for (spec, status) in choice.replicas.iter().zip(rotations(context, choice)) {
-        let label =
-            directory_of(&spec.url).and_then(|dir| read_json::<DiskLabel>(&label_file(&dir), FILE_MAX_BYTES));
+        let label = directory_of(&spec.url).and_then(|dir| read_label(&dir));
         if let (Some(label), Some(id), Some(is_complete)) =
             (label, status.rotation.repository, is_complete(&spec.name))
         {
@@ -244,7 +243,12 @@ fn load_or_create_label(dir: &Path, name: String) -> Option<DiskLabel> {
     if !file.exists() {
         create_private(&file, &serde_json::to_vec(&DiskLabel::new(name)).ok()?).ok()?;
     }
-    read_json(&file, FILE_MAX_BYTES)
+    read_label(dir)
+}
+
+/// The label of the replica in `dir`. Its name is the replica's, a dash and a number.
+pub fn read_label(dir: &Path) -> Option<DiskLabel> {
+    read_json(&label_file(dir), FILE_MAX_BYTES)
 }
 
 /// Lets the replica in `dir` count as a new disk.

@@ -200,6 +200,24 @@ fn a_kit_that_is_opened_without_the_mirror_advises_commands_that_read_it() {
 }
 
 #[test]
+fn a_mirror_that_is_mounted_elsewhere_does_not_pass_for_the_first_store() {
+    let site = with_two_disks();
+    for (from, to) in
+        [("repo", "away"), ("mirror", "drawer"), (".config", "lost-config"), (".local", "lost-state")]
+    {
+        site.rename(from, to);
+    }
+    tar::Archive::new(fs::File::open(site.0.path("kit.tar")).unwrap()).unpack(site.0.path("")).unwrap();
+    site.ends(0, "kit open lifeboat-kit --repo @/older");
+    assert_eq!(site.ends(6, "cat latest:@/data/file.txt").stdout, "monday");
+    site.rename("away", "repo");
+    assert_eq!(
+        site.0.run(&["cat", &format!("latest:{}", site.0.path("data/file.txt").display())]).stdout,
+        "tuesday"
+    );
+}
+
+#[test]
 fn a_writer_leaves_a_diverged_mirror_untouched_and_catches_up_one_that_is_behind() {
     let site = with_two_disks();
     let (writer, host) = (Identity::generate(), engine::sys::process::host_name());
@@ -306,6 +324,7 @@ fn a_snapshot_on_a_disk_that_is_away_holds_up_prune_and_the_removal_of_its_mirro
     assert!(site.ends(0, "status").stdout.contains("lies only on"));
     assert!(site.ends(14, "prune").stderr.contains("lies only on"));
     assert!(site.change(2, "--remove-mirror mirror").contains("lies only on"));
+    assert!(site.ends(1, "replica remove mirror").stderr.contains("lies only on"));
     site.rename("mirror", "first");
     site.rename("second", "mirror");
     site.ends(0, "replica sync");

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use config::environment::ProcessEnvironment;
 use config::model::Settings;
+use context::rotation;
 use engine::store::directory_of;
 use engine::sys::file::absolute;
 use toml::de::DeTable;
@@ -28,9 +29,14 @@ pub(crate) fn point_at_repository(
         return None;
     }
     let new_url = (!url_matches).then_some(url.as_str());
+    let old = &old_settings.repository[&name];
+    // A mirror's disk that is mounted elsewhere may be behind, and must not take the place of the first store.
+    let label = directory_of(&url).and_then(|dir| rotation::read_label(&dir));
+    let owner = label.as_ref().and_then(|label| Some(label.name.rsplit_once('-')?.0));
+    let replica = old.replica.iter().position(|one| Some(one.name.as_str()) == owner);
     // A TOML key is either on its own line or in an inline table, so try both separators.
     for separator in ["\n", ", "] {
-        let changed = edit_repository(text, &name, new_url, file.as_deref(), separator)?;
+        let changed = edit_repository(text, (&name, replica), new_url, file.as_deref(), separator)?;
         let is_valid = read(&changed).is_some_and(|settings| {
             let has_passphrase_file =
                 |it: &config::repository::RepositorySettings| file.is_none() || it.passphrase_file == file;
@@ -39,7 +45,7 @@ pub(crate) fn point_at_repository(
         });
         if is_valid {
             *text = changed;
-            return new_url.map(|_| old_settings.repository[&name].url.clone());
+            return new_url.map(|_| replica.map_or(&old.url, |at| &old.replica[at].url).clone());
         }
     }
     None
@@ -73,10 +79,11 @@ fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     Some((settings.defaults.repository.as_ref().or_else(sole_repository)?.clone(), false))
 }
 
-/// Returns `text` with the repository `name` changed: `passphrase_file` to `file`, and `url` to `new_url`.
+/// Returns `text` with the repository `name` changed: `passphrase_file` to `file`, and its `url`, or that of its
+/// `replica`, to `new_url`.
 fn edit_repository(
     text: &str,
-    name: &str,
+    (name, replica): (&str, Option<usize>),
     new_url: Option<&str>,
     passphrase_file: Option<&Path>,
     separator: &str,
@@ -98,6 +105,12 @@ fn edit_repository(
         });
     }
     if let Some(new_url) = new_url {
+        let url = match replica {
+            Some(at) => {
+                table.get("replica")?.get_ref().as_array()?.get(at)?.get_ref().as_table()?.get("url")?
+            }
+            None => url,
+        };
         changes.push((url.span(), quoted(new_url)?));
     }
     // Apply the edits back to front, so that the remaining offsets stay valid.
