@@ -324,7 +324,10 @@ fn a_snapshot_on_a_disk_that_is_away_holds_up_prune_and_the_removal_of_its_mirro
     assert!(site.ends(0, "status").stdout.contains("lies only on"));
     assert!(site.ends(14, "prune").stderr.contains("lies only on"));
     assert!(site.change(2, "--remove-mirror mirror").contains("lies only on"));
-    assert!(site.ends(1, "replica remove mirror").stderr.contains("lies only on"));
+    let listed: serde_json::Value =
+        serde_json::from_str(&site.ends(0, "replica list --json").stdout).unwrap();
+    let name = listed["replicas"][1]["name"].as_str().unwrap();
+    assert!(site.ends(1, &format!("replica remove {name}")).stderr.contains("lies only on"));
     site.rename("mirror", "first");
     site.rename("second", "mirror");
     site.ends(0, "replica sync");
